@@ -22,10 +22,10 @@ from edgetrain.models.personal.examples import Examples
 from edgetrain.models.personal.training import TABLE_ROUNDS_ALONE
 from edgetrain.models.runtime.alone import train_alone
 from edgetrain.models.runtime.own_data import as_array
+from edgetrain.models.runtime.stored_examples import join_examples
 from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.sdk.simulation.baselines.training import SideRuns
 from edgetrain.sdk.simulation.clients import PROGRAMS, folder_stores
-from edgetrain.sdk.simulation.joined_sums import join_examples
 from edgetrain.server.rounds.start_run import locate_first_weights
 from edgetrain.server.state.memory_state_table import MemoryStateTable
 from edgetrain.server.state.run_history import read_run_record

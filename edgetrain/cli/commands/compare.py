@@ -8,9 +8,11 @@ import typer
 
 from edgetrain.cli import console
 from edgetrain.cli.display.following import watch_to_success
+from edgetrain.cli.option_tables import with_run_options
 from edgetrain.cli.options import TaskOption
 from edgetrain.common.options import flag
 from edgetrain.errors import Interrupted, UsageError
+from edgetrain.server.validation.run_options import RUN
 
 if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
@@ -18,10 +20,10 @@ if TYPE_CHECKING:
 
 TABLE = "comparison.md"
 DOCUMENT = "comparison.json"
-FEDERATED = "Federated training"
 CENTRAL = "Central training"
 
 
+@with_run_options("rounds", "clients_per_round", "strategy", "seed")
 def compare(
     *,
     task: TaskOption,
@@ -31,28 +33,10 @@ def compare(
             metavar="RUN",
             help="Use this finished run instead of starting a new one.",
             show_default=False,
-            rich_help_panel=FEDERATED,
+            rich_help_panel=RUN,
         ),
     ] = None,
-    rounds: Annotated[
-        int | None, typer.Option(help="Number of rounds.", show_default="10", rich_help_panel=FEDERATED)
-    ] = None,
-    clients_per_round: Annotated[
-        int | None,
-        typer.Option(
-            help="Clients selected for each round; all clients if there are fewer.",
-            show_default="10",
-            rich_help_panel=FEDERATED,
-        ),
-    ] = None,
-    strategy: Annotated[
-        str | None,
-        typer.Option(help="Aggregation strategy.", show_default="fedavg", rich_help_panel=FEDERATED),
-    ] = None,
-    seed: Annotated[
-        int | None,
-        typer.Option(help="Seed for selecting the clients of each round.", show_default="0", rich_help_panel=FEDERATED),
-    ] = None,
+    run_options: dict[str, Any],
     large_batch: Annotated[
         int,
         typer.Option(
@@ -102,13 +86,14 @@ def compare(
     Settings(large_batch, warm_up_epochs, instance, central_epochs)  # refuses invalid ones before a run starts
     file = find_task_file(task)
     name = get_task(task).name if file is None else read_task_name(str(file))
-    run_options = {"rounds": rounds, "clients_per_round": clients_per_round, "strategy": strategy, "seed": seed}
-    given = {option: value for option, value in run_options.items() if value is not None}
     folder = out or Path("build", "compare", name)
     check_folder(folder)  # before the run, so that its results are not lost to a folder that cannot be written
-    run_id = run_federation(deployment, task, name, given) if run is None else checked(deployment, name, run, given)
+    if run is None:
+        run = run_federation(deployment, task, name, run_options)
+    else:
+        _check_run(deployment, name, run, run_options)
     document = deployment.compare(
-        run_id,
+        run,
         large_batch=large_batch,
         warm_up_epochs=warm_up_epochs,
         central_epochs=central_epochs,
@@ -130,7 +115,7 @@ def run_federation(deployment: "Deployment", task: str, name: str, run_options: 
         Interrupted: Ctrl-C; the run continues.
         EdgetrainError: the run did not succeed; the class is the run's own typed error.
     """
-    started = deployment.federate(task, **run_options)
+    started = deployment.federate(task, require_enrolled=True, **run_options)
     try:
         watch_to_success(started, console.stderr())
     except KeyboardInterrupt as error:
@@ -141,8 +126,8 @@ def run_federation(deployment: "Deployment", task: str, name: str, run_options: 
     return started.run_id
 
 
-def checked(deployment: "Deployment", task: str, run_id: str, run_options: dict[str, Any]) -> str:
-    """Check that a run exists and trained this task, and return its id.
+def _check_run(deployment: "Deployment", task: str, run_id: str, run_options: dict[str, Any]) -> None:
+    """Check that a run exists and trained this task.
 
     Raises:
         RunNotFound: the run does not exist.
@@ -153,7 +138,6 @@ def checked(deployment: "Deployment", task: str, run_id: str, run_options: dict[
     trained = deployment.run(run_id).read().input.task
     if trained != task:
         raise UsageError(f"run {run_id!r} trained task {trained}: expected a run of task {task}")
-    return run_id
 
 
 def keep(document: "ComparisonDocument", folder: Path) -> str:

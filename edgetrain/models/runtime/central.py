@@ -15,26 +15,16 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import count
 from math import ceil, sqrt
-from typing import Any
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.common.array_types import Float32
 from edgetrain.contracts import ClientSettings, OptimizerName
 from edgetrain.models.runtime.metrics.evaluation import evaluate
+from edgetrain.models.runtime.own_data import as_array
 from edgetrain.models.runtime.steps import Rows, batches
+from edgetrain.models.runtime.stored_examples import Examples
 from edgetrain.models.runtime.training_program import TrainingProgram
-
-Labels = Mapping[str, npt.NDArray[Any]]
-
-
-@dataclass(frozen=True)
-class Examples:
-    """`x` float32 [examples, ...], and each of a program's labels [examples]."""
-
-    x: Float32
-    y: Labels
 
 
 @dataclass(frozen=True)
@@ -107,14 +97,15 @@ def train_centrally(
         TrainingFailed: the loss is not finite.
         ModelDiverged: a logit is not finite.
     """
+    x, y = train
     weights = dict(base)
     seconds = 0.0
     trained = 0
     optimizer = program.optimizer_for(settings)
-    steps = _planned(len(train.x), plan, rng)
+    steps = _planned(len(x), plan, rng)
     # FedProx's term keeps a client near the global model, which central training does not have.
     without_proximal = settings.model_copy(update={"proximal_mu": 0.0})
-    yield Point(0.0, 0.0, evaluate(program, weights, test.x, test.y))
+    yield Point(0.0, 0.0, evaluate(program, weights, *test))
     for mark in marks:
         # The batches up to this mark, each as its rows and its learning rate.
         due = []
@@ -123,10 +114,10 @@ def train_centrally(
             trained += len(due[-1][0])
         began = clock()
         weights = program.train_on(
-            weights, train.x, train.y, without_proximal, due, optimizer=optimizer, draws=rng
+            weights, as_array(x), y, without_proximal, due, optimizer=optimizer, draws=rng
         ).weights
         seconds += clock() - began
-        yield Point(trained / len(train.x), seconds, evaluate(program, weights, test.x, test.y))
+        yield Point(trained / len(x), seconds, evaluate(program, weights, *test))
 
 
 def marks_of(examples: int, epochs: float) -> tuple[int, ...]:

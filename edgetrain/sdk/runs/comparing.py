@@ -17,16 +17,17 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import keys
-from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.contracts.trainers import without_central
 from edgetrain.errors import ModelDiverged, TrainingFailed, UsageError
 from edgetrain.federated import weights
 from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
 from edgetrain.federated.privacy.budgets import INSTEAD_OF_CENTRAL, refuse_without_privacy
 from edgetrain.federated.privacy.measurements import require_force
-from edgetrain.models.runtime.central import Examples, Plan, Point, large_batch, marks_of, plain, train_centrally
+from edgetrain.models.runtime.central import Plan, Point, large_batch, marks_of, plain, train_centrally
 from edgetrain.models.runtime.metrics.evaluation import evaluate
+from edgetrain.models.runtime.programs import apply_thresholds
 from edgetrain.models.runtime.steps import examples_trained
+from edgetrain.models.runtime.stored_examples import Examples, join_examples
 from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.runs.comparison_documents import ComparisonDocument, CostItem, CurvePoint, WayDocument
@@ -36,6 +37,9 @@ from edgetrain.server.history.facts import RunFacts
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports import prices
 from edgetrain.server.reports.costs import bytes_out_of_clients, cost_of
+from edgetrain.server.rounds.evaluate_model import read_test_examples
+from edgetrain.server.rounds.shared import RoundStores, read_run_index
+from edgetrain.server.rounds.train_client import read_client_examples
 from edgetrain.server.state.lapses import record_lapse
 from edgetrain.server.state.published_versions import read_manifests
 from edgetrain.server.state.run_history import read_run_record
@@ -95,8 +99,8 @@ def compare(federation: Federation, run_id: str, settings: Settings, progress: P
 
     Raises:
         RunNotFound: the run does not exist.
-        UsageError: the run has a learner, a trainer or sites; it has the strategy fedmuon without the task's `fedsgd`
-            defaults; or it has no evaluated round.
+        UsageError: the run has a learner, a trainer, sites or only devices; it has the strategy fedmuon without the
+            task's `fedsgd` defaults; or it has no evaluated round.
         InvalidRunInput: the data have a privacy budget, or the run is private and that is not forced.
         DataInvalid: a stored object does not match the index or the run's record.
     """
@@ -132,6 +136,8 @@ def compare(federation: Federation, run_id: str, settings: Settings, progress: P
     if not rounds:
         raise UsageError(f"run {run_id!r} has no evaluated round: expected a run with at least one")
     facts = read_facts(federation, run_id)
+    if not facts.data.clients:
+        raise UsageError(f"the data of run {run_id!r} are on its devices: expected a run on imported data")
     pooled = _read_pooled(federation, facts)
     # This empty marker lets the report on the task's privacy show that a private run's data were also used without
     # privacy. Any other run is listed as such a use anyway.
@@ -143,9 +149,9 @@ def compare(federation: Federation, run_id: str, settings: Settings, progress: P
                 record_lapse(
                     federation.models, version, f"a comparison has used the data of run {run_id} without noise"
                 )
-    begin = evaluate(pooled.program, pooled.initial, pooled.test.x, pooled.test.y)
+    begin = evaluate(pooled.program, pooled.initial, *pooled.test)
     federated = _summarise_federated_run(
-        run, rounds, facts, _point(Point(0.0, 0.0, begin), facts.spec.score), len(pooled.train.x)
+        run, rounds, facts, _point(Point(0.0, 0.0, begin), facts.spec.score), len(pooled.train[0])
     )
     # The defaults for `fedsgd` and for DP-SGD give clients settings that rely on the server's optimiser. If the run has
     # either, central training takes the task's own settings for clients, and not those of the run.
@@ -166,8 +172,8 @@ def compare(federation: Federation, run_id: str, settings: Settings, progress: P
         dataset_id=run.dataset_id,
         generated=facts.is_generated,
         clients=len(facts.data.clients),
-        examples=len(pooled.train.x),
-        test_examples=len(pooled.test.x),
+        examples=len(pooled.train[0]),
+        test_examples=len(pooled.test[0]),
         metric=facts.spec.score,
         run_id=run_id,
         rounds=len(rounds),
@@ -230,7 +236,7 @@ def _central(
     """Train centrally by one plan, and return its curve and cost. A training that diverges keeps its curve so far."""
     # The numbers of trained examples after which the model is evaluated. The first point is that of the initial
     # weights, and comes before any training, so `curve` has it even if the training diverges.
-    marks = marks_of(len(pooled.train.x), epochs)
+    marks = marks_of(len(pooled.train[0]), epochs)
     points = train_centrally(
         pooled.program,
         pooled.initial,
@@ -276,29 +282,26 @@ def _central(
 
 
 def _read_pooled(federation: Federation, facts: RunFacts) -> _Pooled:
-    """Read the run's program, its initial weights (the global model of round 0), and all training and test examples."""
+    """Read the run's program, its initial weights (the global model of round 0), and its examples.
+
+    The test examples and the thresholds are those of the run's own metrics, as for a simulation's baselines.
+    """
     record = facts.record
-    spec = facts.spec
-    program = federation.models.get(keys.program_file(record.task, record.program_id, keys.PROGRAM_FILE))
+    stores = RoundStores(
+        federation.data, federation.runs, federation.models, federation.state_table, federation.tickets
+    )
+    index = read_run_index(stores, record)
+    body = federation.models.get(keys.program_file(record.task, record.program_id, keys.PROGRAM_FILE))
+    program = TrainingProgram(body, apply_thresholds(facts.spec, record.thresholds))
     initial = read_verified(federation.runs, keys.global_model(record.run_id, 0), record.initial_sha256)
-    bodies = [read_verified(federation.data, member.key, member.sha256) for member in facts.data.clients]
-    names = [tensor.name for tensor in spec.y]
     return _Pooled(
-        program=TrainingProgram(program, spec),
+        program=program,
         # A strategy's auxiliary tensors are stored with the global model, but are not weights of the program.
         initial=drop_auxiliary_tensors(weights.decode(initial)),
-        train=_examples(bodies, names),
-        test=_examples([read_verified(federation.data, facts.data.test.key, facts.data.test.sha256)], names),
-        size=sum(len(body) for body in bodies),
+        train=join_examples([read_client_examples(stores, program, member) for member in index.clients]),
+        test=read_test_examples(stores, program, record, index),
+        size=sum(stored.size for member in index.clients if (stored := federation.data.find(member.key))),
     )
-
-
-def _examples(bodies: Sequence[bytes], names: Sequence[str]) -> Examples:
-    """Join safetensors files of examples. Each has the inputs as `x`, labels under these `names`, and any weights."""
-    parts = [weights.decode(body) for body in bodies]
-    kept = [*names, SAMPLE_WEIGHT] if SAMPLE_WEIGHT in parts[0] else names
-    x, *y = (np.concatenate([part[name] for part in parts]) for name in ("x", *kept))
-    return Examples(x, dict(zip(kept, y, strict=True)))
 
 
 def _point(point: Point, score: str) -> CurvePoint:

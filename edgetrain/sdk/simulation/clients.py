@@ -47,6 +47,7 @@ from edgetrain.inputs.logs.spec import LOGS
 from edgetrain.models.runtime.metrics.tallies import Tally
 from edgetrain.models.runtime.programs import Load, Program
 from edgetrain.models.runtime.steps import examples_trained
+from edgetrain.models.runtime.stored_examples import Examples
 from edgetrain.models.runtime.trainers.program import load_program
 from edgetrain.models.runtime.trainers.thread_limits import (
     OPENMP,
@@ -60,7 +61,7 @@ from edgetrain.sdk.simulation.processes import Processes
 from edgetrain.server.rounds.evaluate_model import MeasureClients, compute_client_tally
 from edgetrain.server.rounds.run_loop import CohortTrainer
 from edgetrain.server.rounds.shared import RoundStores, read_run_index
-from edgetrain.server.rounds.train_client import ClientExamples, ProgramCache, train_client
+from edgetrain.server.rounds.train_client import ProgramCache, train_client
 from edgetrain.server.state.memory_state_table import MemoryStateTable
 from edgetrain.server.state.run_history import read_run_record
 from edgetrain.storage.folder import FolderStore, PrivateFolder
@@ -98,10 +99,10 @@ class HoldingCache(ProgramCache):
 
     def __init__(self, load: Load) -> None:
         super().__init__(load)
-        self._examples: dict[str, ClientExamples] = {}
+        self._examples: dict[str, Examples] = {}
         self._inputs = 0
 
-    def read_examples(self, stores: RoundStores, program: Program, member: ClientData) -> ClientExamples:
+    def read_examples(self, stores: RoundStores, program: Program, member: ClientData) -> Examples:
         """Return a client's examples, from memory if they are held. A trainer's code gets a fresh copy each time."""
         if member.sha256 in self._examples:
             return self._examples[member.sha256]

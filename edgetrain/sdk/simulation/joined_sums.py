@@ -20,13 +20,13 @@ from edgetrain import keys
 from edgetrain.common.array_types import Int64
 from edgetrain.common.cores import usable_cores
 from edgetrain.common.memory import usable_memory
-from edgetrain.contracts import SAMPLE_WEIGHT, ClientData, Cohort, Receipt, RunRecord, SealedRound, Tile, TileResult
+from edgetrain.contracts import ClientData, Cohort, Receipt, RunRecord, SealedRound, Tile, TileResult
 from edgetrain.federated.learners.base import BatchSums, Step
 from edgetrain.federated.sums.integers import find_largest_magnitude
 from edgetrain.models.runtime.learners import CachingLearner, sum_examples
 from edgetrain.models.runtime.own_data import as_array
+from edgetrain.models.runtime.stored_examples import Examples, join_examples, select_rows
 from edgetrain.models.runtime.training_program import TrainingProgram
-from edgetrain.server.rounds.evaluate_model import Examples, select_rows
 from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.rounds.train_client import ProgramCache, read_client_examples
 from edgetrain.storage.base import read_record, write_record
@@ -49,17 +49,6 @@ def has_all_clients(run: RunRecord) -> bool:
     """Return whether all clients take part in each round."""
     # `cohorts` would name the clients of each round, and `run.clients` is the number of all clients in the data.
     return run.input.cohorts is None and run.input.clients_per_round == run.clients
-
-
-def join_examples(parts: Sequence[Examples]) -> Examples:
-    """Return the examples as one set. If only some clients weight theirs, the others get the weight 1."""
-    if len(parts) == 1:
-        return parts[0]
-    # This is the shape of one example's weight, or None if no part has weights.
-    shape = next((y[SAMPLE_WEIGHT].shape[1:] for _, y in parts if SAMPLE_WEIGHT in y), None)
-    labels = [y if shape is None else {SAMPLE_WEIGHT: np.ones((len(x), *shape), np.float32), **y} for x, y in parts]
-    x = np.concatenate([as_array(x) for x, _ in parts])
-    return x, {name: np.concatenate([y[name] for y in labels]) for name in labels[0]}
 
 
 class JoinedSums:

@@ -76,9 +76,9 @@ from edgetrain.models.runtime.metrics.tallies import (
     tally_of,
 )
 from edgetrain.models.runtime.norm_statistics import with_statistics_of
-from edgetrain.models.runtime.own_data import Inputs, after_round, as_array
+from edgetrain.models.runtime.own_data import after_round, as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
-from edgetrain.models.runtime.stored_examples import BESIDE, decode_examples
+from edgetrain.models.runtime.stored_examples import BESIDE, Examples, decode_examples, select_rows
 from edgetrain.server.history.redaction import public_result
 from edgetrain.server.history.rounds import FinishedRound, RunHistory
 from edgetrain.server.rounds.best_round import choose_best_round, read_best_round, read_kept_round
@@ -111,8 +111,6 @@ from edgetrain.storage.base import ObjectStore, find_record, read_record, read_v
 from edgetrain.storage.client_states import ClientStates
 
 Model = dict[str, npt.NDArray[np.float32]]
-#: `x`, and the arrays of `y` by name.
-Examples = tuple[Inputs, dict[str, npt.NDArray[Any]]]
 #: Calls `compute_client_tally` for the model of a round and these test sets, in other processes.
 MeasureClients = Callable[[RunRecord, int, ModelPointer, Sequence[ClientData]], Iterable[Tally]]
 #: Returns the assessment of a round's model on the test examples.
@@ -592,12 +590,6 @@ def _read_validation(stores: RoundStores, program: Program, run: RunRecord, inde
         return _read_examples(stores.data, program, index.validation.key, index.validation.sha256)
     examples = decode_examples(program.spec, read_test_set(stores, index.test))
     return select_rows(examples, ~find_reported_rows(stores, program.spec, run, index).mask)
-
-
-def select_rows(examples: Examples, rows: slice | npt.NDArray[Any]) -> Examples:
-    """Return some of the examples, which are arrays."""
-    x, y = examples
-    return np.ascontiguousarray(as_array(x)[rows]), {name: np.ascontiguousarray(y[name][rows]) for name in y}
 
 
 def _read_examples(data: ObjectStore, program: Program, key: str, sha256: str) -> Examples:

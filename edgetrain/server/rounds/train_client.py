@@ -19,9 +19,6 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import TypeVar
 
-import numpy as np
-import numpy.typing as npt
-
 from edgetrain import keys, limits
 from edgetrain.common.pieces import Body
 from edgetrain.contracts import (
@@ -50,8 +47,9 @@ from edgetrain.errors import (
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.assignment import Assignment
 from edgetrain.federated.protocol.terms import make_round_terms
-from edgetrain.models.runtime.own_data import Inputs, OwnData
+from edgetrain.models.runtime.own_data import OwnData
 from edgetrain.models.runtime.programs import Load, Program, apply_thresholds, load_built, on_usable_cores
+from edgetrain.models.runtime.stored_examples import Examples
 from edgetrain.models.runtime.updates import Tensors, TrainedUpdate, make_update
 from edgetrain.server.rounds.shared import ClientSessions, Clock, RoundStores, read_program
 from edgetrain.server.state.run_history import read_run_record
@@ -64,7 +62,6 @@ logger = logging.getLogger(__name__)
 Result = TypeVar("Result")
 #: The work for a client, in two steps: the first ends when the update is computed, and the second stores it.
 ClientSteps = Generator[None, None, Result]
-ClientExamples = tuple[Inputs, dict[str, npt.NDArray[np.generic]]]
 
 
 class ProgramCache:
@@ -104,7 +101,7 @@ class ProgramCache:
             )
         return self._model[1]
 
-    def read_examples(self, stores: RoundStores, program: Program, member: ClientData) -> ClientExamples:
+    def read_examples(self, stores: RoundStores, program: Program, member: ClientData) -> Examples:
         """Return a client's examples. A function reads them anew each time, with the rights of that client."""
         return read_client_examples(stores, program, member)
 
@@ -317,7 +314,7 @@ def _store_update(stores: RoundStores, cohort: Cohort, member: ClientData, updat
 
 def read_client_examples(
     stores: RoundStores, program: Program, member: ClientData, *, with_sources: bool = False
-) -> ClientExamples:
+) -> Examples:
     """Read a client's examples, and return the inputs, and the targets by name with any sample weights.
 
     `with_sources` adds the keys of their sources, if they have any. A regression always gets them, for its errors.

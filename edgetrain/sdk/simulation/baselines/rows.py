@@ -41,7 +41,7 @@ from edgetrain.models.runtime.metrics.answer_rows import find_sources
 from edgetrain.models.runtime.metrics.tallies import Tally, counted_metrics, metrics_of, metrics_on, tally_of
 from edgetrain.models.runtime.own_data import after_round
 from edgetrain.models.runtime.programs import Program
-from edgetrain.models.runtime.stored_examples import name_beside
+from edgetrain.models.runtime.stored_examples import Examples, join_examples, name_beside, select_rows
 from edgetrain.sdk.runs.personal_models import PersonalModels
 from edgetrain.sdk.simulation.baselines.differences import (
     MIN_EXAMPLES,
@@ -54,8 +54,7 @@ from edgetrain.sdk.simulation.baselines.differences import (
 )
 from edgetrain.sdk.simulation.baselines.recipes import choose_alone, list_pooled
 from edgetrain.sdk.simulation.baselines.training import Recipe, SideRuns
-from edgetrain.sdk.simulation.joined_sums import join_examples
-from edgetrain.server.rounds.evaluate_model import Examples, adapt_norm_statistics, select_rows
+from edgetrain.server.rounds.evaluate_model import adapt_norm_statistics
 
 #: The most clients that train alone, with a table and with anything else; and the most whose test sets are added up.
 MAX_ALONE_TABLES: Final = 50

@@ -32,11 +32,12 @@ from edgetrain.federated.auxiliary_tensors import Tensors, drop_auxiliary_tensor
 from edgetrain.models.runtime.alone import train_alone
 from edgetrain.models.runtime.own_data import OwnData, as_array
 from edgetrain.models.runtime.programs import Program
+from edgetrain.models.runtime.stored_examples import Examples, select_rows
 from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.sdk.data.task_data import store_part
 from edgetrain.sdk.simulation.clients import PATIENCE_SECONDS, HoldingCache, SharedStores, folder_stores, join_batches
 from edgetrain.sdk.simulation.tidying import TidyFolder
-from edgetrain.server.rounds.evaluate_model import Examples, read_test_examples, select_rows
+from edgetrain.server.rounds.evaluate_model import read_test_examples
 from edgetrain.server.rounds.reported_rows import ReportedRows, find_reported_rows
 from edgetrain.server.rounds.run_loop import train_round
 from edgetrain.server.rounds.shared import RoundStores, read_run_index

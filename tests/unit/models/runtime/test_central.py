@@ -5,7 +5,7 @@ import pytest
 
 from edgetrain.contracts import ClientSettings
 from edgetrain.errors import TrainingFailed
-from edgetrain.models.runtime.central import Examples, Plan, large_batch, marks_of, plain, train_centrally
+from edgetrain.models.runtime.central import Plan, large_batch, marks_of, plain, train_centrally
 from edgetrain.models.runtime.metrics.evaluation import evaluate
 from edgetrain.models.runtime.steps import examples_trained
 
@@ -73,14 +73,13 @@ def test_examples_that_a_client_with_ten_trains_on(settings: dict[str, object], 
 
 
 def curve(program, network, data, plan, marks, settings=SETTINGS):
-    train = Examples(*data)
     ticks = iter(range(1000))
     return list(
         train_centrally(
             program,
             network.weights,
-            train,
-            train,
+            data,
+            data,
             settings,
             plan,
             marks,
@@ -132,8 +131,8 @@ def test_interrupted_training_is_reported_after_its_last_point(program, network,
         for _ in train_centrally(
             program,
             network.weights,
-            Examples(x, y),
-            Examples(*examples(8)),
+            (x, y),
+            examples(8),
             SETTINGS,
             plain(8, 0.1),
             (8, 16),

@@ -17,9 +17,12 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.evaluations import OWN_TEST_SET
 from edgetrain.errors import InvalidRunInput, ModelNotFound, RunInputDiffers
+from edgetrain.federated import weights
 from edgetrain.federated.weights import decode
 from edgetrain.inputs import Windows
 from edgetrain.models.evaluation.evaluations import describe_run_evaluation, join_evaluations
+from edgetrain.models.runtime.central import Point
+from edgetrain.models.runtime.metrics.evaluation import evaluate
 from edgetrain.sdk.models.registry import describe_model, find_model
 from edgetrain.sdk.privacy.budgets import read_privacy
 from edgetrain.sdk.privacy.evaluations import check_evaluation
@@ -36,7 +39,7 @@ from edgetrain.server.state.run_history import read_run_record
 from edgetrain.storage.base import read_record
 from tests.helpers.fakes.devices import Deployment
 from tests.helpers.fakes.federation import MemoryExecutions
-from tests.helpers.fakes.programs import SPEC
+from tests.helpers.fakes.programs import SPEC, ToyProgram
 from tests.helpers.rounds.federation import RUN, Federation, put_data, put_live_pointer, put_program
 from tests.helpers.rounds.privacy import published, with_origin
 
@@ -134,7 +137,7 @@ def test_so_is_the_comparison_of_a_private_run_with_central_training_even_if_it_
 
     published(federation, "private", privacy={"noise_multiplier": 2, "clip_norm": 1})
     deployed = replace(wrap_as_federation(federation.stores), executions=MemoryExecutions())
-    monkeypatch.setattr(comparing, "TrainingProgram", lambda *_: None)
+    monkeypatch.setattr(comparing, "TrainingProgram", lambda _body, spec: ToyProgram(spec))
     monkeypatch.setattr(comparing, "evaluate", interrupt)
     with pytest.raises(InvalidRunInput, match=r"is private.*--force"):
         comparing.compare(deployed, "private", comparing.Settings(), print)
@@ -143,6 +146,24 @@ def test_so_is_the_comparison_of_a_private_run_with_central_training_even_if_it_
         comparing.compare(deployed, "private", comparing.Settings(force=True), print)
     assert "epsilon" not in describe_model(deployed, find_model(deployed, "toy")).lineage
     assert [(use.kind, use.id) for use in read_privacy(deployed, "toy").without_privacy] == [("comparison", "private")]
+
+
+@pytest.mark.parametrize(("keep", "test_examples"), [("last", 40), ("best", 20)])
+def test_central_training_is_measured_on_the_test_examples_of_the_run(federation, monkeypatch, keep, test_examples):
+    """With `keep="best"`, half of the test set chooses the round, and the run reports the other half."""
+    manifest = published(federation, "plain", keep=keep)
+    final = weights.decode(federation.stores.models.get(keys.model_file("toy", manifest.version, keys.WEIGHTS_FILE)))
+
+    def reach_the_runs_model(program, _initial, _train, test, *_):
+        yield Point(1.0, 1.0, evaluate(program, final, *test))
+
+    monkeypatch.setattr(comparing, "TrainingProgram", lambda _body, spec: ToyProgram(spec))
+    monkeypatch.setattr(comparing, "train_centrally", reach_the_runs_model)
+    deployed = replace(wrap_as_federation(federation.stores), executions=MemoryExecutions())
+    compared = comparing.compare(deployed, "plain", comparing.Settings(), print)
+    assert (compared.test_examples, compared.ways[0].loss) == (test_examples, manifest.metrics["loss"])
+    stored = (federation.stores.data.get(member.key) for member in read_facts(deployed, "plain").data.clients)
+    assert compared.ways[0].bytes_from_owners == sum(map(len, stored))
 
 
 def test_devices_get_the_weights_in_the_new_order_or_else_the_versions_own_program(trained):
