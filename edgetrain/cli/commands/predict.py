@@ -18,7 +18,7 @@ import typer
 
 from edgetrain.cli import console
 from edgetrain.cli.option_tables import with_reading_options
-from edgetrain.cli.options import ModelArgument, ThresholdOption, is_model_folder, naming_missing_folder
+from edgetrain.cli.options import ModelArgument, ThresholdOption, VersionOption, is_model_folder, naming_missing_folder
 from edgetrain.clients.device.home import belongs_to_device
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.printable import shortened
@@ -48,7 +48,7 @@ def predict(
     table: Annotated[
         Path | None, typer.Option("--csv", metavar="FILE", help="A table, in place of INPUT.", show_default=False)
     ] = None,
-    version: Annotated[int | None, typer.Option(min=1, help="The task's version.", show_default="the newest")] = None,
+    version: VersionOption = None,
     out: Annotated[
         Path | None, typer.Option(metavar="FILE", help="File for the predictions.", show_default="standard output")
     ] = None,

@@ -179,10 +179,8 @@ def read_problem(body: bytes) -> tuple[str, str]:
 
 
 def _parse_detection(row: tuple[int, float, float, float, float, float], labels: tuple[str, ...]) -> DetectedDocument:
-    index, score, xmin, ymin, xmax, ymax = row
-    label = labels[index] if 0 <= index < len(labels) else f"class {index}"
     try:
-        return DetectedDocument(label_index=index, label=label, score=score, xmin=xmin, ymin=ymin, xmax=xmax, ymax=ymax)
+        return DetectedDocument.from_row(row, labels)
     except ValidationError as error:
         raise ApiRefused(f"the API returned a malformed detection: {row}") from error
 

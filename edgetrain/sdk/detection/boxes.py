@@ -3,6 +3,7 @@
 Annotations are in pixels. The edges of all results are fractions of the image's width and height.
 """
 
+from dataclasses import astuple
 from typing import TYPE_CHECKING
 
 from edgetrain.sdk.feedback.documents import ObjectDocument
@@ -48,15 +49,4 @@ def detected(
 
 def label_detections(detections: "Sequence[Detection]", labels: "Sequence[str]") -> tuple[DetectedDocument, ...]:
     """Return a detector's boxes with the names of their classes."""
-    return tuple(
-        DetectedDocument(
-            label_index=detection.label,
-            label=labels[detection.label],
-            score=detection.score,
-            xmin=detection.xmin,
-            ymin=detection.ymin,
-            xmax=detection.xmax,
-            ymax=detection.ymax,
-        )
-        for detection in detections
-    )
+    return tuple(DetectedDocument.from_row(astuple(detection), labels) for detection in detections)

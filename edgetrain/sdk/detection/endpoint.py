@@ -3,17 +3,17 @@
 This detects the objects in one image at the SageMaker endpoint, without passing through Edgetrain's HTTP API.
 """
 
+from functools import partial
+
 from edgetrain import limits
-from edgetrain.common.cold_start import ColdStart
 from edgetrain.contracts.detectors import COCO_TASK
-from edgetrain.errors import RequestRefused, ServiceBusy, TaskNotFound, UsageError
+from edgetrain.errors import RequestRefused, TaskNotFound, UsageError
 from edgetrain.inputs.images.decoding import JPEG, own_essence, shrink_parts
-from edgetrain.sdk.models.at_endpoint import read_served_description
+from edgetrain.sdk.models.at_endpoint import ask_when_ready, read_served_description
 from edgetrain.sdk.models.documents import DetectedDocument, DetectionsDocument
 from edgetrain.sdk.session import Session
 from edgetrain.server.setup.pretrained import FIRST_VERSION
 from edgetrain.server.state.central.endpoints import EndpointAnswer
-from edgetrain.server.state.central.promotions import STARTING
 
 
 def detect_at_endpoint(
@@ -38,13 +38,6 @@ def detect_at_endpoint(
     answer = _detect_when_ready(session, task, image.body, min_score, most)
     # An answer without a version is taken to be from the small detector that `edgetrain setup` serves first.
     spec = read_served_description(session.federation.models, task, int(answer.version or FIRST_VERSION))
-    edges = ("xmin", "ymin", "xmax", "ymax")
-    detections = tuple(
-        DetectedDocument(
-            label_index=int(label), label=spec.labels[int(label)], score=score, **dict(zip(edges, box, strict=True))
-        )
-        for label, score, *box in answer.rows
-    )
     return DetectionsDocument(
         task=task,
         model_version=None if answer.version is None else int(answer.version),
@@ -52,7 +45,7 @@ def detect_at_endpoint(
         picture_id=None,
         width=image.width,
         height=image.height,
-        detections=detections,
+        detections=tuple(DetectedDocument.from_row(row, spec.labels) for row in answer.rows),
         out=None,
         notes=answer.notes or None,
     )
@@ -62,20 +55,15 @@ def _detect_when_ready(
     session: Session, task: str, jpeg: bytes, min_score: float | None, most: int | None
 ) -> EndpointAnswer:
     """Return the endpoint's answer, and retry while it is starting."""
-    cold_start = ColdStart(session.reporter.note)
-    while True:
-        try:
-            return session.endpoints.detect(task, jpeg, JPEG, min_score=min_score, max_detections=most)
-        except RequestRefused as error:
-            # The endpoint gives this code for any task without a live version, so the name is checked for a typo.
-            # The task `coco` is exempt: its own message already advises `edgetrain setup`, which creates it.
-            if error.code == "task_not_found" and task != COCO_TASK:
-                try:
-                    session.check_task(task)
-                except TaskNotFound as unknown:  # its message lists the tasks
-                    raise RequestRefused(str(unknown), code=error.code) from error
-            raise
-        except ServiceBusy as error:
-            # `pause` waits before the next attempt, and returns False when the time for a cold start is over.
-            if not (error.code in STARTING and cold_start.pause(error.retry_after)):
-                raise
+    detect = partial(session.endpoints.detect, task, jpeg, JPEG, min_score=min_score, max_detections=most)
+    try:
+        return ask_when_ready(detect, session.reporter.note)
+    except RequestRefused as error:
+        # The endpoint gives this code for any task without a live version, so the name is checked for a typo.
+        # The task `coco` is exempt: its own message already advises `edgetrain setup`, which creates it.
+        if error.code == "task_not_found" and task != COCO_TASK:
+            try:
+                session.check_task(task)
+            except TaskNotFound as unknown:  # its message lists the tasks
+                raise RequestRefused(str(unknown), code=error.code) from error
+        raise

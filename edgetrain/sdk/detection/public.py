@@ -39,16 +39,10 @@ class LocalDetector:
         Args:
             folder: The folder that `Deployment.models.download` wrote.
         """
-        from edgetrain.models.inference.predictor import Predictor
-        from edgetrain.sdk.models.folder_checks import FOR_PREDICTIONS, check_model_files
-        from edgetrain.sdk.models.saved_files import enter_job_folder
+        from edgetrain.sdk.models.predictions import open_predictor
 
-        path = enter_job_folder(from_home(folder))
-        check_model_files(path, FOR_PREDICTIONS)
-        # Only a folder with one of these two descriptions can be a detector's. The loaded model then shows whether it
-        # is.
-        is_described = any((path / name).is_file() for name in (keys.DETECTOR_FILE, keys.ONNX_SPEC_FILE))
-        if not is_described or (predictor := Predictor(path)).detector is None:
+        predictor, _, _ = open_predictor(folder)
+        if predictor.detector is None:
             raise UsageError(
                 f"{folder} has no {keys.DETECTOR_FILE}: "
                 'expected the folder of deployment.models.download("detection", folder)'

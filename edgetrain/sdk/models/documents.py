@@ -1,5 +1,6 @@
 """JSON documents of the commands for models and object detection."""
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Self
 
 from pydantic import Field
@@ -83,6 +84,14 @@ class DetectedDocument(Document):
     ymin: float
     xmax: float
     ymax: float
+
+    @classmethod
+    def from_row(cls, row: Sequence[float], labels: Sequence[str]) -> Self:
+        """Name the class of a row [class, score, xmin, ymin, xmax, ymax]. One without a label gets its number."""
+        index = int(row[0])
+        label = labels[index] if 0 <= index < len(labels) else f"class {index}"
+        score, xmin, ymin, xmax, ymax = row[1:]
+        return cls(label_index=index, label=label, score=score, xmin=xmin, ymin=ymin, xmax=xmax, ymax=ymax)
 
     @property
     def caption(self) -> str:

@@ -74,7 +74,7 @@ class PredictionMethods:
         """Return the answers of a task's live version, as `edgetrain.predict` does on this machine, and its `version`.
 
         This calls the endpoint with your AWS permissions, so it needs no user of the API.
-        A large input is sent in several requests.
+        A large input is sent in several requests. It waits up to three minutes for an endpoint that is starting.
 
         Args:
             task: The task's name or file.
@@ -95,8 +95,16 @@ class PredictionMethods:
         self._check_endpoint(name)
         # `attach_options` combines the data with the keywords into one `DataOptions`, if there are any keywords.
         rows = attach_options(data, options)
-        models = self._session.federation.models
-        return predict_at_endpoint(models, self._session.endpoints, name, rows, thresholds, explain=explain)
+        session = self._session
+        return predict_at_endpoint(
+            session.federation.models,
+            session.endpoints,
+            name,
+            rows,
+            thresholds,
+            explain=explain,
+            say=session.reporter.note,
+        )
 
     def _check_endpoint(self, task: str) -> None:
         if not self._session.federation.outputs.has_endpoint(task):

@@ -118,6 +118,26 @@ def test_all_answers_come_from_one_version(pumps: Served, monkeypatch: pytest.Mo
         pumps.predict(ROWS)
 
 
+def test_only_the_request_that_meets_a_starting_endpoint_is_repeated(
+    pumps: Served, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def predict(*given: Any) -> Any:
+        if (code := next(codes)) is not None:
+            raise ServiceBusy("not now", code=code)
+        return answer(*given)
+
+    codes = iter([None, "too_slow", "endpoint_busy", None, "endpoint_failed"])
+    answer = pumps.endpoints.predict
+    monkeypatch.setattr(limits, "PREDICTION_ROWS", 1)
+    monkeypatch.setattr(pumps.endpoints, "predict", predict)
+    monkeypatch.setattr("edgetrain.common.cold_start.sleep", lambda _: None)
+    notes: list[str] = []
+    assert len(predict_at_endpoint(pumps.versions, pumps.endpoints, "pumps", ROWS, say=notes.append)) == 2
+    assert (len(pumps.endpoints.asked), len(notes)) == (2, 1)
+    with pytest.raises(ServiceBusy, match="not now"):
+        pumps.predict(ROWS)
+
+
 def test_a_task_without_a_live_version_names_the_remedy(pumps: Served) -> None:
     with pytest.raises(ModelNotFound, match="edgetrain models promote digits"):
         predict_at_endpoint(pumps.versions, pumps.endpoints, "digits", ROWS)
