@@ -14,6 +14,7 @@ from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.runs.planning import make_run_checker
 from edgetrain.server.state.current_task import find_base_version
 from edgetrain.server.state.live_version import resolve_base_version
+from edgetrain.server.state.run_history import is_resumed
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.storage.base import find_record
 
@@ -37,7 +38,7 @@ def check_evaluation(federation: Federation, run_input: Mapping[str, Any]) -> li
         InvalidRunInput: it would, and is not forced; or `check_run` refuses it for another reason.
     """
     wanted = parse_input(dict(run_input))
-    if not wanted.is_evaluation or (wanted.run_id and federation.runs.find(keys.run_record(wanted.run_id))):
+    if not wanted.is_evaluation or is_resumed(federation.runs, wanted.run_id):
         return []
     base = find_base_version(federation.models, resolve_base_version(federation.models, federation.devices, wanted))
     if base is None or not base.lineage.is_private or not make_run_checker(federation).check(run_input).ends_epsilon:

@@ -14,7 +14,6 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
-from edgetrain import keys
 from edgetrain.contracts.estimates import PlanDocument
 from edgetrain.contracts.verdicts import InterfaceChange
 from edgetrain.deployment.naming import DEPLOY_ENDPOINTS
@@ -37,6 +36,7 @@ from edgetrain.sdk.runs.starting import complete_input
 from edgetrain.sdk.runs.task_devices import use_task_devices
 from edgetrain.sdk.session import Session, format_task_argument
 from edgetrain.sdk.tasks.task_files import build_without_import, check_changes
+from edgetrain.server.state.run_history import is_resumed
 from edgetrain.server.state.trained_tasks import is_trained
 from edgetrain.server.validation.features import Draft
 from edgetrain.server.validation.run_options import RunOptions
@@ -63,6 +63,7 @@ def plan_run(session: Session, wanted: WantedRun) -> PlanDocument:
     wanted = use_task_devices(session, wanted)
     # A task that only devices train has had no import, which would have built its program. The estimate needs one.
     if wanted.parsed.devices and not is_trained(federation.models, wanted.parsed.task):
+        federation.outputs.require_release()
         build_without_import(session, wanted.task, needs_labels=not wanted.parsed.sites)
     session.check_task(wanted.task)
     # With None, no initial weights are drawn and stored for an `initial_seed`.
@@ -107,8 +108,7 @@ def check_and_start(
     # This note says why the import chose the model. It has figures of the data, so a private run leaves it out.
     if wanted.parsed.privacy is None and wanted.parsed.example_privacy is None:
         note_model(federation, run_input["task"], session.reporter.note)
-    run_id = wanted.parsed.run_id
     # Only a new run is asked about a change of interface: the input of an existing one is fixed.
-    if wanted.parsed.promote and (run_id is None or federation.runs.find(keys.run_record(run_id)) is None):
+    if wanted.parsed.promote and not is_resumed(federation.runs, wanted.parsed.run_id):
         run_input = announce_change(federation, run_input, confirm, session.reporter.note)
     return Run(session, start_recorded(session, run_input), wanted.task)

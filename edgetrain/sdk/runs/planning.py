@@ -16,9 +16,7 @@ from typing import Any
 
 from botocore.exceptions import ClientError
 
-from edgetrain import keys
 from edgetrain.common.quiet import quiet
-from edgetrain.contracts import RunRecord
 from edgetrain.contracts.estimates import PlanDocument
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.federation import Federation
@@ -29,15 +27,18 @@ from edgetrain.server.state.fleet.reachable import lack_of_devices
 from edgetrain.server.state.live_version import find_live_manifest
 from edgetrain.server.state.run_checker import RunChecker, check_default_masks
 from edgetrain.server.state.run_context import StoredContext, site_store
+from edgetrain.server.state.run_history import find_run_record, is_resumed
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.server.validation.plan import check_plan
 from edgetrain.server.validation.run import check_run
 from edgetrain.server.validation.site_needs import lacks_masks
-from edgetrain.storage.base import find_record
 
 
 def plan(federation: Federation, run_input: Mapping[str, Any]) -> PlanDocument:
-    """Estimate the time, data transfer and cost of a run with this input. Raises as `check_plan` and `estimate` do."""
+    """Estimate the time, data transfer and cost of a run with this input.
+
+    Raises as `check_plan`, `estimate` and `check_run_budget` do.
+    """
     outputs = federation.outputs
     platform = Platform(
         architecture=outputs.architecture,
@@ -54,19 +55,24 @@ def plan(federation: Federation, run_input: Mapping[str, Any]) -> PlanDocument:
     if planned.run.input.is_evaluation:
         raise UsageError("rounds is 0: expected 1 or more, because a plan estimates rounds")
     planned.run.check_fleet(partial(lack_of_devices, federation.enrolled, federation.tickets))
-    return estimate(federation, platform, planned)
+    estimated = estimate(federation, platform, planned)
+    run = planned.run
+    if not is_resumed(federation.runs, run.input.run_id):
+        # As in the console, only the clients that functions train have a plan.
+        check_run_budget(run.input, estimated.dollars if run.input.functions else None, run.spec.model_bytes)
+    return estimated
 
 
 def check_budget(federation: Federation, run_input: Mapping[str, Any]) -> None:
     """Raise `InvalidRunInput` if a new run's budget is below its estimate. Only a run with a budget is planned."""
     wanted = parse_input(dict(run_input))
-    is_resumed = wanted.run_id is not None and federation.runs.find(keys.run_record(wanted.run_id)) is not None
-    if wanted.budget_dollars is None or wanted.is_evaluation or is_resumed:
+    if wanted.budget_dollars is None or wanted.is_evaluation or is_resumed(federation.runs, wanted.run_id):
         return
     checked = make_run_checker(federation).check(run_input)
-    # As in the console, only the clients that functions train have a plan.
-    planned = plan(federation, run_input).dollars if checked.input.functions else None
-    check_run_budget(checked.input, planned, checked.spec.model_bytes)
+    if checked.input.functions:
+        plan(federation, run_input)
+    else:
+        check_run_budget(checked.input, None, checked.spec.model_bytes)
 
 
 def check_as_caller[Checked](
@@ -93,7 +99,7 @@ def describe_start(federation: Federation, run_input: Mapping[str, Any]) -> tupl
     Raises as `check_run` does.
     """
     wanted = parse_input(dict(run_input))
-    if wanted.is_evaluation or _exists(federation, wanted.run_id):
+    if wanted.is_evaluation or is_resumed(federation.runs, wanted.run_id):
         return ()
     # `check_run` is called only if it may have something to say: about an earlier version's weights or thresholds,
     # about a promotion after a run on devices, or about the task's defaults.
@@ -110,17 +116,13 @@ def describe_start(federation: Federation, run_input: Mapping[str, Any]) -> tupl
 
 def describe_resumption(federation: Federation, run_id: str | None) -> tuple[str, ...]:
     """Return a warning if this run exists, and its rounds show single examples' values to its clients."""
-    run = None if run_id is None else find_record(federation.runs, keys.run_record(run_id), RunRecord)
+    run = find_run_record(federation.runs, run_id)
     if run is None or not run.exposes_values:
         return ()
     return (
         f"Run {run_id} has no minimum of examples for each threshold, so the model of each of its rounds can show "
         "single examples' values to all its clients. A new run does not, also with --base-version.",
     )
-
-
-def _exists(federation: Federation, run_id: str | None) -> bool:
-    return run_id is not None and federation.runs.find(keys.run_record(run_id)) is not None
 
 
 def site_needs(federation: Federation, run_input: Mapping[str, Any]) -> list[str]:
@@ -130,7 +132,7 @@ def site_needs(federation: Federation, run_input: Mapping[str, Any]) -> list[str
         PermanentError: `check_run` refuses a run that has a site with a budget, or that lacks masks.
     """
     wanted = parse_input(dict(run_input))
-    if not wanted.sites or _exists(federation, wanted.run_id):
+    if not wanted.sites or is_resumed(federation.runs, wanted.run_id):
         return []
     # A site declares to the operator which masks it requires, and what its privacy budget is.
     declared = [row.declared for row in site_store(federation).named(wanted.sites) if row.declared is not None]
@@ -143,7 +145,7 @@ def site_needs(federation: Federation, run_input: Mapping[str, Any]) -> list[str
 
 def describe_masks(federation: Federation, run_input: Mapping[str, Any]) -> tuple[str, ...]:
     """Return whether a new run's sums are masked by default. Raises as `check_default_masks` does."""
-    if _exists(federation, parse_input(dict(run_input)).run_id):
+    if is_resumed(federation.runs, parse_input(dict(run_input)).run_id):
         return ()
     return check_default_masks(make_run_checker(federation), run_input)
 

@@ -8,12 +8,12 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
-from edgetrain import keys
 from edgetrain.contracts import DataIndex
 from edgetrain.errors import InvalidRunInput, NotDeployed
 from edgetrain.sdk.session import Session
 from edgetrain.server.state.current_task import find_index, read_program
 from edgetrain.server.state.fleet.reachable import ENROL, describe_sleep, lack_of_devices, needed_devices
+from edgetrain.server.state.run_history import is_resumed
 from edgetrain.server.validation.inputs import parse_input
 
 
@@ -33,9 +33,7 @@ def check_reachable(session: Session, run_input: Mapping[str, Any], *, require_e
     for sentence in describe_sleep(federation.tickets, wanted, time.time()):
         session.reporter.note(sentence)
     # A run that has a record is only resumed, and is not checked again.
-    if not needed_devices(wanted) or (
-        wanted.run_id is not None and federation.runs.find(keys.run_record(wanted.run_id)) is not None
-    ):
+    if not needed_devices(wanted) or is_resumed(federation.runs, wanted.run_id):
         return
     if federation.outputs.api_url is None:
         raise NotDeployed(

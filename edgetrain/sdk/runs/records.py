@@ -49,6 +49,7 @@ from edgetrain.server.state.current_task import find_index
 from edgetrain.server.state.run_history import (
     RunState,
     find_row,
+    find_run_record,
     not_found,
     read_run_record,
     settled,
@@ -89,9 +90,7 @@ def count_clients(federation: Federation, run_input: Mapping[str, Any]) -> int |
     If the input names an existing run, these are the data with which that run began. Otherwise they are the task's
     current data.
     """
-    record = None
-    if run_input.get("run_id") is not None:
-        record = find_record(federation.runs, keys.run_record(run_input["run_id"]), RunRecord)
+    record = find_run_record(federation.runs, run_input.get("run_id"))
     if record is not None:
         return record.clients
     index = find_index(federation.data, run_input["task"])

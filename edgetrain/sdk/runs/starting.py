@@ -12,16 +12,15 @@ from collections.abc import Callable
 from copy import deepcopy
 from typing import Any
 
-from edgetrain import keys, limits
-from edgetrain.contracts import RunRecord
+from edgetrain import limits
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.runs.inputs import CLIENTS, WantedRun
 from edgetrain.sdk.runs.records import count_clients
 from edgetrain.sdk.runs.strategies import upload_strategy
 from edgetrain.server.state.current_task import find_current_spec
+from edgetrain.server.state.run_history import find_run_record
 from edgetrain.server.validation.combinations import check_combinations
 from edgetrain.server.validation.features import Draft
-from edgetrain.storage.base import find_record
 from edgetrain.tasks.base import Task
 
 
@@ -42,9 +41,8 @@ def complete_input(federation: Federation, wanted: WantedRun, task: Callable[[],
     """
     run_input = deepcopy(wanted.input)
     seed = run_input.get("initial_seed")
-    run_id = run_input.get("run_id")
     # A run that has a record is being resumed, so its first weights exist already.
-    record = None if run_id is None else find_record(federation.runs, keys.run_record(run_id), RunRecord)
+    record = find_run_record(federation.runs, run_input.get("run_id"))
     spec = find_current_spec(federation.models, run_input["task"])
     learner = None
     if record is not None:

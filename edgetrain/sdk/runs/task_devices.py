@@ -17,14 +17,14 @@ from typing import Final
 
 from botocore.exceptions import ClientError
 
-from edgetrain import keys, limits
+from edgetrain import limits
 from edgetrain.common.text.figures import counted
-from edgetrain.contracts import RunInput, RunRecord
+from edgetrain.contracts import RunInput
 from edgetrain.sdk.runs.inputs import WantedRun
 from edgetrain.sdk.session import Session
 from edgetrain.server.state.fleet.default_devices import add_task_devices, falls_to_devices
+from edgetrain.server.state.run_history import find_run_record
 from edgetrain.server.validation.inputs import parse_input
-from edgetrain.storage.base import find_record
 from edgetrain.storage.failures import code_of
 
 #: For this many seconds after its enrolment, a device that has not asked for work may still be starting.
@@ -42,7 +42,7 @@ def use_task_devices(session: Session, wanted: WantedRun) -> WantedRun:
     """
     federation = session.federation
     parsed = wanted.parsed
-    record = None if parsed.run_id is None else find_record(federation.runs, keys.run_record(parsed.run_id), RunRecord)
+    record = find_run_record(federation.runs, parsed.run_id)
     if record is not None:
         # The run exists. If the input names no clients, it gets the number of devices with which the run started.
         cohort = record.fill_defaults(parsed).cohort

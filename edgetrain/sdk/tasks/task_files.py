@@ -36,10 +36,10 @@ def check_changes(session: "Session", wanted: "WantedRun") -> None:
     Raises:
         EdgetrainError: see `edgetrain.sdk.tasks.changes.update_program`.
     """
-    from edgetrain import keys
     from edgetrain.sdk.tasks.changes import update_program
     from edgetrain.sdk.tasks.programs import migrate_task_file
     from edgetrain.server.state.current_task import has_trainer
+    from edgetrain.server.state.run_history import is_resumed
     from edgetrain.tasks.files.loading import is_file
     from edgetrain.tasks.registry import find_external_task
 
@@ -47,8 +47,7 @@ def check_changes(session: "Session", wanted: "WantedRun") -> None:
     run_input = wanted.input
     federation = session.federation
     note = session.reporter.note
-    run_id = run_input.get("run_id")
-    if run_id is not None and federation.runs.find(keys.run_record(run_id)) is not None:
+    if is_resumed(federation.runs, run_input.get("run_id")):
         session.check_task(typed)
         return
     if is_file(typed):

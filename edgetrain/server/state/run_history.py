@@ -148,6 +148,16 @@ def read_run_record(runs: ObjectStore, run_id: str) -> RunRecord:
     return read_record(runs, keys.run_record(run_id), RunRecord)
 
 
+def find_run_record(runs: ObjectStore, run_id: str | None) -> RunRecord | None:
+    """Return the record of the run that an input with this `run_id` resumes, or None if it starts a new one."""
+    return None if run_id is None else find_record(runs, keys.run_record(run_id), RunRecord)
+
+
+def is_resumed(runs: ObjectStore, run_id: str | None) -> bool:
+    """Return whether `find_run_record` would return a record, without reading it."""
+    return run_id is not None and runs.find(keys.run_record(run_id)) is not None
+
+
 def read_index_of(data: ObjectStore, run: RunRecord) -> DataIndex:
     """Read the index of a run's data set, which lists its clients. If all data are at sites, the index is empty."""
     if run.dataset_id == AT_SITES:

@@ -172,7 +172,9 @@ def test_resume_of_a_run_that_was_stopped(edgetrain_, federation, going):
 
 
 @pytest.mark.parametrize("release", ["0.8.0", None])
-@pytest.mark.parametrize("line", ["runs resume played", "federate --task digits", "train --task digits"])
+@pytest.mark.parametrize(
+    "line", ["runs resume played", "federate --task digits", "train --task digits", "plan --task femnist --devices 2"]
+)
 def test_a_deployment_of_another_release_can_be_read_but_starts_nothing(edgetrain_, federation, played, release, line):
     object.__setattr__(federation, "outputs", replace(federation.outputs, release=release))
     assert edgetrain_("runs", "show", "played").code == 0

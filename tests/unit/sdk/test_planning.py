@@ -9,7 +9,7 @@ from edgetrain.errors import DataNotFound, InvalidRunInput
 from edgetrain.sdk.cloud.federation import Federation as Deployed
 from edgetrain.sdk.cloud.outputs import ALWAYS, Outputs
 from edgetrain.sdk.data.task_data import import_data
-from edgetrain.sdk.runs.planning import plan
+from edgetrain.sdk.runs.planning import check_budget, plan
 from edgetrain.sdk.tasks.programs import upload_program
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports import planning
@@ -41,6 +41,16 @@ def test_a_run_matches_its_plan(world: Ticking) -> None:
     assert found.kept_bytes == cost.kept_bytes
     assert found.dollars == pytest.approx(cost.dollars, rel=0.01)
     assert (found.recorded_runs, found.is_measured) == ((RUN,), False)
+
+
+@pytest.mark.parametrize("check", [plan, check_budget])
+def test_a_plan_and_a_start_refuse_the_same_budget(world: Ticking, check) -> None:
+    play(world, rounds=2, clients=4)
+    wanted = {"task": "toy", "rounds": 10}
+    dollars = plan(deployed(world), wanted).dollars
+    check(deployed(world), wanted | {"budget_dollars": 1.01 * dollars})
+    with pytest.raises(InvalidRunInput, match="a run of 10 rounds is estimated at"):
+        check(deployed(world), wanted | {"budget_dollars": 0.99 * dollars})
 
 
 def test_twice_the_rounds_are_twice_the_bytes(world: Ticking) -> None:
