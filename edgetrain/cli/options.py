@@ -51,6 +51,9 @@ TaskArgument = Annotated[
 RunArgument = Annotated[
     str, typer.Argument(metavar="RUN", help="Id of the run (`edgetrain runs list`).", show_default=False)
 ]
+VersionArgument = Annotated[
+    int, typer.Argument(metavar="VERSION", min=1, help="The model version.", show_default=False)
+]
 VersionOption = Annotated[
     int | None, typer.Option("--version", min=1, help="Model version (default: the newest).", show_default=False)
 ]

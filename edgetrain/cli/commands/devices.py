@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
 group = new_group("Manage devices that run and train models: enrol, list, rename and revoke them.")
 
+DeviceArgument = Annotated[str, typer.Argument(metavar="DEVICE", help="The device's name or id.", show_default=False)]
 ClientsTask = Annotated[str | None, typer.Option("--task", help="Only clients of this task.", show_default=False)]
 WholeFleet = Annotated[
     bool, typer.Option("--fleet", help="The name is a fleet's, from `devices enrol --count`: change all its devices.")
@@ -137,7 +138,7 @@ def list_(*, deployment: "Deployment", as_json: bool) -> None:
 
 @group.command()
 def rename(
-    device: Annotated[str, typer.Argument(metavar="DEVICE", help="The device's name or id.", show_default=False)],
+    device: DeviceArgument,
     name: Annotated[str, typer.Argument(metavar="NAME", help="Its new name.", show_default=False)],
     *,
     deployment: "Deployment",
@@ -149,7 +150,7 @@ def rename(
 
 @group.command()
 def revoke(
-    device: Annotated[str, typer.Argument(metavar="DEVICE", help="The device's name or id.", show_default=False)],
+    device: DeviceArgument,
     *,
     fleet: WholeFleet = False,
     deployment: "Deployment",
@@ -182,7 +183,7 @@ def revoke(
 
 @group.command()
 def suspend(
-    device: Annotated[str, typer.Argument(metavar="DEVICE", help="The device's name or id.", show_default=False)],
+    device: DeviceArgument,
     *,
     fleet: WholeFleet = False,
     deployment: "Deployment",

@@ -17,7 +17,14 @@ from edgetrain.cli.display import int8, scores
 from edgetrain.cli.display.coefficients import show_coefficients
 from edgetrain.cli.display.verdicts import note_trades, note_verdict
 from edgetrain.cli.groups import new_group
-from edgetrain.cli.options import ModelArgument, TaskArgument, VersionOption, is_model_folder, naming_missing_folder
+from edgetrain.cli.options import (
+    ModelArgument,
+    TaskArgument,
+    VersionArgument,
+    VersionOption,
+    is_model_folder,
+    naming_missing_folder,
+)
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.printable import printable
 from edgetrain.errors import DataInvalid, UsageError
@@ -299,7 +306,7 @@ def verify(
 @group.command()
 def access(
     task: TaskArgument,
-    version: Annotated[int, typer.Argument(metavar="VERSION", min=1, help="The model version.", show_default=False)],
+    version: VersionArgument,
     *,
     is_open: Annotated[
         bool | None,

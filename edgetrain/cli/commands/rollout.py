@@ -12,7 +12,7 @@ import typer
 from edgetrain.cli import console
 from edgetrain.cli.confirming import confirm_worse
 from edgetrain.cli.numbers import parse_percent
-from edgetrain.cli.options import TaskArgument
+from edgetrain.cli.options import TaskArgument, VersionArgument
 from edgetrain.common.text.printable import printable
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ CountsOption = Annotated[
 
 def rollout(
     task: TaskArgument,
-    version: Annotated[int, typer.Argument(metavar="VERSION", min=1, help="The model version.", show_default=False)],
+    version: VersionArgument,
     *,
     percent: Annotated[
         int | None,
