@@ -27,19 +27,17 @@ from edgetrain.models.runtime.central import Plan, Point, large_batch, marks_of,
 from edgetrain.models.runtime.metrics.evaluation import evaluate
 from edgetrain.models.runtime.programs import apply_thresholds
 from edgetrain.models.runtime.steps import examples_trained
-from edgetrain.models.runtime.stored_examples import Examples, join_examples
+from edgetrain.models.runtime.stored_examples import Examples
 from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.runs.comparison_documents import ComparisonDocument, CostItem, CurvePoint, WayDocument
 from edgetrain.sdk.runs.documents import RoundDocument, RunDocument
 from edgetrain.sdk.runs.records import read_run
+from edgetrain.sdk.simulation.baselines.pooled import read_pooled_examples
 from edgetrain.server.history.facts import RunFacts
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports import prices
 from edgetrain.server.reports.costs import bytes_out_of_clients, cost_of
-from edgetrain.server.rounds.evaluate_model import read_test_examples
-from edgetrain.server.rounds.shared import RoundStores, read_run_index
-from edgetrain.server.rounds.train_client import read_client_examples
 from edgetrain.server.state.lapses import record_lapse
 from edgetrain.server.state.published_versions import read_manifests
 from edgetrain.server.state.run_history import read_run_record
@@ -287,20 +285,17 @@ def _read_pooled(federation: Federation, facts: RunFacts) -> _Pooled:
     The test examples and the thresholds are those of the run's own metrics, as for a simulation's baselines.
     """
     record = facts.record
-    stores = RoundStores(
-        federation.data, federation.runs, federation.models, federation.state_table, federation.tickets
-    )
-    index = read_run_index(stores, record)
     body = federation.models.get(keys.program_file(record.task, record.program_id, keys.PROGRAM_FILE))
     program = TrainingProgram(body, apply_thresholds(facts.spec, record.thresholds))
     initial = read_verified(federation.runs, keys.global_model(record.run_id, 0), record.initial_sha256)
+    train, test = read_pooled_examples(federation, record, program)
     return _Pooled(
         program=program,
         # A strategy's auxiliary tensors are stored with the global model, but are not weights of the program.
         initial=drop_auxiliary_tensors(weights.decode(initial)),
-        train=join_examples([read_client_examples(stores, program, member) for member in index.clients]),
-        test=read_test_examples(stores, program, record, index),
-        size=sum(stored.size for member in index.clients if (stored := federation.data.find(member.key))),
+        train=train,
+        test=test,
+        size=sum(stored.size for member in facts.data.clients if (stored := federation.data.find(member.key))),
     )
 
 
