@@ -22,8 +22,7 @@ from edgetrain.common.reporter import SILENT
 from edgetrain.errors import ApiRefused, ApiUnavailable
 from edgetrain.inputs.images.decoding import DecodedImage
 from edgetrain.sdk.models.documents import DetectedDocument, DetectionsDocument
-from edgetrain.server.state.central.endpoints import SOON
-from edgetrain.server.state.central.promotions import STARTING
+from edgetrain.server.state.central.endpoints import SOON, STARTING
 
 CONNECT_SECONDS: Final = 5
 #: Slightly more than the time-out of API Gateway.

@@ -3,17 +3,16 @@
 This detects the objects in one image at the SageMaker endpoint, without passing through Edgetrain's HTTP API.
 """
 
-from functools import partial
-
 from edgetrain import limits
+from edgetrain.common.cold_start import ColdStart
 from edgetrain.contracts.detectors import COCO_TASK
-from edgetrain.errors import RequestRefused, TaskNotFound, UsageError
+from edgetrain.errors import RequestRefused, ServiceBusy, TaskNotFound, UsageError
 from edgetrain.inputs.images.decoding import JPEG, own_essence, shrink_parts
-from edgetrain.sdk.models.at_endpoint import ask_when_ready, read_served_description
+from edgetrain.sdk.models.at_endpoint import read_served_description
 from edgetrain.sdk.models.documents import DetectedDocument, DetectionsDocument
 from edgetrain.sdk.session import Session
 from edgetrain.server.setup.pretrained import FIRST_VERSION
-from edgetrain.server.state.central.endpoints import EndpointAnswer
+from edgetrain.server.state.central.endpoints import STARTING, EndpointAnswer
 
 
 def detect_at_endpoint(
@@ -55,15 +54,20 @@ def _detect_when_ready(
     session: Session, task: str, jpeg: bytes, min_score: float | None, most: int | None
 ) -> EndpointAnswer:
     """Return the endpoint's answer, and retry while it is starting."""
-    detect = partial(session.endpoints.detect, task, jpeg, JPEG, min_score=min_score, max_detections=most)
-    try:
-        return ask_when_ready(detect, session.reporter.note)
-    except RequestRefused as error:
-        # The endpoint gives this code for any task without a live version, so the name is checked for a typo.
-        # The task `coco` is exempt: its own message already advises `edgetrain setup`, which creates it.
-        if error.code == "task_not_found" and task != COCO_TASK:
-            try:
-                session.check_task(task)
-            except TaskNotFound as unknown:  # its message lists the tasks
-                raise RequestRefused(str(unknown), code=error.code) from error
-        raise
+    cold_start = ColdStart(session.reporter.note)
+    while True:
+        try:
+            return session.endpoints.detect(task, jpeg, JPEG, min_score=min_score, max_detections=most)
+        except RequestRefused as error:
+            # The endpoint gives this code for any task without a live version, so the name is checked for a typo.
+            # The task `coco` is exempt: its own message already advises `edgetrain setup`, which creates it.
+            if error.code == "task_not_found" and task != COCO_TASK:
+                try:
+                    session.check_task(task)
+                except TaskNotFound as unknown:  # its message lists the tasks
+                    raise RequestRefused(str(unknown), code=error.code) from error
+            raise
+        except ServiceBusy as error:
+            # `pause` waits before the next attempt, and returns False when the time for a cold start is over.
+            if not (error.code in STARTING and cold_start.pause(error.retry_after)):
+                raise

@@ -10,11 +10,9 @@ encode its input differently, so the work starts again if another one answers.
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import Any, Final, override
+from typing import Any, Final
 
 from edgetrain import keys
-from edgetrain.common.array_types import Array
-from edgetrain.common.cold_start import ColdStart
 from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import DetectorSpec, Manifest, ServedPointer, TaskSpec
 from edgetrain.errors import ModelNotFound, ServiceBusy
@@ -28,35 +26,12 @@ from edgetrain.sdk.models.predictions import (
 )
 from edgetrain.server.setup.pretrained import FIRST_VERSION
 from edgetrain.server.state.central.endpoints import SageMakerEndpoints, not_promoted
-from edgetrain.server.state.central.promotions import STARTING
 from edgetrain.server.state.central.served_model import OtherVersion, ServedModel, find_description
 from edgetrain.storage.base import ObjectStore, find_record
 from edgetrain.tasks.builtin import objects
 
 #: Versions with which an input is tried, if promotions happen while it is sent.
 ATTEMPTS: Final = 3
-
-
-def ask_when_ready[Answer](ask: Callable[[], Answer], say: Callable[[str], None]) -> Answer:
-    """Return the answer to a request, and repeat it while the endpoint is starting. `say` receives a note on that."""
-    cold_start = ColdStart(say)
-    while True:
-        try:
-            return ask()
-        except ServiceBusy as error:
-            # `pause` waits before the next attempt, and returns False when the time for a cold start is over.
-            if not (error.code in STARTING and cold_start.pause(error.retry_after)):
-                raise
-
-
-class _AwaitedModel(ServedModel):
-    """Waits for an endpoint that is starting, and passes a note on that to `say`."""
-
-    say: Callable[[str], None]
-
-    @override
-    def ask(self, batch: Array) -> list[Any]:
-        return ask_when_ready(partial(super().ask, batch), self.say)
 
 
 def predict_at_endpoint(
@@ -88,8 +63,7 @@ def predict_at_endpoint(
     version = FIRST_VERSION if pointer is None else pointer.version
     for _ in range(ATTEMPTS):
         spec = read_served_description(models, task, version)
-        model = _AwaitedModel(models, endpoints, task, version, spec)
-        model.say = say
+        model = ServedModel(models, endpoints, task, version, spec, say)
         explainer = Explainer(spec, model.encoder, partial(_read_file, models, task, version)) if explain else None
         manifest_key = keys.model_file(task, version, keys.MANIFEST_FILE)
         manifest = None if thresholds is None else find_record(models, manifest_key, Manifest)

@@ -42,34 +42,21 @@ from edgetrain.storage.base import ObjectStore, find_record
 OPTIONS: Final = {"date_order": "the order of dates", "decimal_mark": "the decimal mark", "rate": "the rate"}
 #: The work ends after this time, so that its reason can still be stored.
 MAX_SECONDS: Final = limits.LAMBDA_TIMEOUT_SECONDS - 60
-#: SageMaker gives a serverless container this long to start.
-MAX_BUSY_SECONDS: Final = 180
 #: The version that comes with the pretrained detector's endpoint.
 FIRST_VERSION: Final = 1
-STARTING: Final = ("endpoint_busy", "too_slow")
 
 
-class _PatientModel(ServedModel):
-    """Waits for an endpoint that is starting, and sends a slow model fewer examples at once."""
+class _TimedModel(ServedModel):
+    """Refuses a file whose answers take longer than the function may run."""
 
     #: The time of `time.monotonic` after which it sends no further request.
     deadline: float
-    _busy_since: float | None = None
 
     @override
     def ask(self, batch: Array) -> list[Any]:
         if time.monotonic() > self.deadline:
             raise _too_large(f"takes more than {MAX_SECONDS // 60} minutes")
-        try:
-            documents = super().ask(batch)
-        except ServiceBusy as error:
-            self._busy_since = self._busy_since or time.monotonic()
-            if error.code not in STARTING or time.monotonic() - self._busy_since > MAX_BUSY_SECONDS:
-                raise
-            time.sleep(error.retry_after)
-            return self.ask(batch[: max(len(batch) // 2, 1)])
-        self._busy_since = None
-        return documents
+        return super().ask(batch)
 
 
 def answer_file(models: ObjectStore, endpoints: SageMakerEndpoints, file: PredictionFile) -> None:
@@ -115,7 +102,7 @@ def _answer_by_live_version(
         spec = find_description(models, sent.task, version)
         if spec is None:
             raise ModelNotFound(str(not_promoted(sent.task)))
-        model = _PatientModel(models, endpoints, sent.task, version, spec)
+        model = _TimedModel(models, endpoints, sent.task, version, spec)
         model.deadline = deadline
         for number, part in enumerate(_list_parts(model, _encode(model, sent))):
             file.add_answers(number, json.dumps({**part, "version": version}, separators=(",", ":")).encode())

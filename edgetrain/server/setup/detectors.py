@@ -18,9 +18,9 @@ from edgetrain.contracts import Manifest
 from edgetrain.contracts.detectors import COCO_TASK, PRETRAINED_TASK
 from edgetrain.errors import ServiceBusy, TransientError, UsageError
 from edgetrain.server.setup.pretrained import PretrainedDetector, register_next_version
-from edgetrain.server.state.central.endpoints import SageMakerEndpoints
+from edgetrain.server.state.central.endpoints import STARTING, SageMakerEndpoints
 from edgetrain.server.state.central.promoting import promote
-from edgetrain.server.state.central.promotions import STARTING, Promotions
+from edgetrain.server.state.central.promotions import Promotions
 from edgetrain.server.state.live_version import read_served_pointer
 from edgetrain.server.state.published_versions import read_manifests
 from edgetrain.server.state.state_table import StateTable

@@ -29,6 +29,8 @@ if TYPE_CHECKING:
 BUSY: Final = frozenset(
     {"ModelNotReadyException", "ThrottlingException", "ServiceUnavailable", "ServiceUnavailableException"}
 )
+#: The codes of `ServiceBusy` for an endpoint that is starting, loading a model, or full of other requests.
+STARTING: Final = frozenset({"endpoint_busy", "too_slow"})
 #: SageMaker's error code for an error of the container.
 FAILED: Final = frozenset({"ModelError"})
 #: The container's statuses: no version is promoted; a version has failed its self-test; too much work is waiting.

@@ -26,7 +26,7 @@ from edgetrain import keys, limits
 from edgetrain.contracts import Manifest, ServedPointer
 from edgetrain.errors import ObjectNotFound, PromotionFailed, SelfTestFailed, ServiceBusy, TransientError
 from edgetrain.models.inference.versions import check_usable
-from edgetrain.server.state.central.endpoints import SageMakerEndpoints
+from edgetrain.server.state.central.endpoints import STARTING, SageMakerEndpoints
 from edgetrain.server.state.change_effects import record_promotion
 from edgetrain.server.state.changes import ChangeStore
 from edgetrain.storage.base import ObjectStore
@@ -35,8 +35,6 @@ from edgetrain.storage.failures import is_precondition, translated
 if TYPE_CHECKING:
     from mypy_boto3_s3 import S3Client
 
-#: The codes of `ServiceBusy` for an endpoint that is starting, loading a model, or full of other requests.
-STARTING: Final = frozenset({"endpoint_busy", "too_slow"})
 #: A full endpoint has room only for moments, so a test is retried often, with short pauses. It is given up only after
 #: both `MIN_TRIES` attempts and `PATIENCE_SECONDS`.
 MIN_TRIES: Final = 5

@@ -6,7 +6,7 @@ answers, and its *reference* has the ranges of its test data, by which a `Monito
 
 import io
 import json
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any, Final
 
@@ -14,9 +14,10 @@ import numpy as np
 
 from edgetrain import keys, limits
 from edgetrain.common.array_types import Array
+from edgetrain.common.cold_start import ColdStart
 from edgetrain.contracts import DetectorSpec, TaskSpec
 from edgetrain.contracts.drift import Reference
-from edgetrain.errors import InputInvalid, ModelNotFound, RequestRefused
+from edgetrain.errors import InputInvalid, ModelNotFound, RequestRefused, ServiceBusy
 from edgetrain.inputs.encoders import EncodedInputs
 from edgetrain.inputs.tables.examples import Form
 from edgetrain.models.inference.answers import Answers, parse_answers
@@ -26,7 +27,7 @@ from edgetrain.models.inference.predictor import open_encoder
 from edgetrain.models.inference.reading import NPY
 from edgetrain.models.runtime.padding import count_tokens
 from edgetrain.notes import find_note, read_message
-from edgetrain.server.state.central.endpoints import SageMakerEndpoints
+from edgetrain.server.state.central.endpoints import STARTING, SageMakerEndpoints
 from edgetrain.storage.base import ObjectStore, find_record
 
 #: More than the header of an `.npy` file needs.
@@ -48,11 +49,21 @@ def find_description(models: ObjectStore, task: str, version: int) -> DetectorSp
 
 
 class ServedModel:
-    """A task's `version` at its endpoint. `encoder` reads and encodes its input, and `spec` is its description."""
+    """A task's `version` at its endpoint. `encoder` reads and encodes its input, and `spec` is its description.
+
+    `say` receives a note if the endpoint has to start.
+    """
 
     def __init__(
-        self, models: ObjectStore, endpoints: SageMakerEndpoints, task: str, version: int, spec: DetectorSpec | TaskSpec
+        self,
+        models: ObjectStore,
+        endpoints: SageMakerEndpoints,
+        task: str,
+        version: int,
+        spec: DetectorSpec | TaskSpec,
+        say: Callable[[str], None] = lambda _: None,
     ) -> None:
+        self._say = say
         self._endpoints = endpoints
         self._version = version
         # Requests go to `interface.task`, so that has to be the name under which the model is served.
@@ -81,7 +92,7 @@ class ServedModel:
             end = len(documents) + len(batch)
             try:
                 while missing := end - len(documents):
-                    documents += self.ask(batch[-missing:])
+                    documents += self._ask_when_ready(batch[-missing:])
             except RequestRefused as error:
                 if error.code == "task_not_found":
                     raise ModelNotFound(str(error)) from error
@@ -90,8 +101,21 @@ class ServedModel:
         outliers = self._monitor.find_outliers(x.collect_values(), examples.name_row)
         return parse_answers(self.interface, documents).note_outliers(outliers)
 
+    def _ask_when_ready(self, batch: Array) -> list[Any]:
+        """Return the answers for the first examples, or for all. Wait for an endpoint that is starting or busy."""
+        cold_start = ColdStart(self._say)
+        while True:
+            try:
+                return self.ask(batch)
+            except ServiceBusy as error:
+                # `pause` waits before the next attempt, and returns False when the time for a cold start is over.
+                if not (error.code in STARTING and cold_start.pause(error.retry_after)):
+                    raise
+            # A slow model gives the same errors, so it gets fewer examples at once.
+            batch = batch[: max(len(batch) // 2, 1)]
+
     def ask(self, batch: Array) -> list[Any]:
-        """Return the JSON object of each example's answer. A subclass may answer only the first examples."""
+        """Return the JSON object of each example's answer, by one request."""
         body = io.BytesIO()
         np.save(body, batch, allow_pickle=False)
         reply = self._endpoints.predict(self.interface.task, body.getvalue(), NPY)
