@@ -21,8 +21,7 @@ from edgetrain.common.reporter import SILENT
 from edgetrain.errors import ApiRefused, ApiUnavailable
 from edgetrain.inputs.images.decoding import DecodedImage
 from edgetrain.sdk.models.documents import DetectedDocument, DetectionsDocument
-from edgetrain.server.state.central.endpoints import SOON
-from edgetrain.server.state.central.promotions import STARTING
+from edgetrain.server.state.central.endpoints import SOON, STARTING
 
 #: How much of an unexpected response an error message quotes.
 SHOWN_CHARACTERS: Final = 200
@@ -145,10 +144,8 @@ class DetectionApi:
 
 
 def _parse_detection(row: tuple[int, float, float, float, float, float], labels: tuple[str, ...]) -> DetectedDocument:
-    index, score, xmin, ymin, xmax, ymax = row
-    label = labels[index] if 0 <= index < len(labels) else f"class {index}"
     try:
-        return DetectedDocument(label_index=index, label=label, score=score, xmin=xmin, ymin=ymin, xmax=xmax, ymax=ymax)
+        return DetectedDocument.from_row(row, labels)
     except ValidationError as error:
         raise ApiRefused(f"the API returned a malformed detection: {row}") from error
 

@@ -12,8 +12,7 @@ from edgetrain.sdk.models.at_endpoint import read_served_description
 from edgetrain.sdk.models.documents import DetectedDocument, DetectionsDocument
 from edgetrain.sdk.session import Session
 from edgetrain.server.setup.pretrained import FIRST_VERSION
-from edgetrain.server.state.central.endpoints import EndpointAnswer
-from edgetrain.server.state.central.promotions import STARTING
+from edgetrain.server.state.central.endpoints import STARTING, EndpointAnswer
 
 
 def detect_at_endpoint(
@@ -38,13 +37,6 @@ def detect_at_endpoint(
     answer = _detect_when_ready(session, task, image.body, min_score, most)
     # An answer without a version is taken to be from the small detector that `edgetrain setup` serves first.
     spec = read_served_description(session.federation.models, task, int(answer.version or FIRST_VERSION))
-    edges = ("xmin", "ymin", "xmax", "ymax")
-    detections = tuple(
-        DetectedDocument(
-            label_index=int(label), label=spec.labels[int(label)], score=score, **dict(zip(edges, box, strict=True))
-        )
-        for label, score, *box in answer.rows
-    )
     return DetectionsDocument(
         task=task,
         model_version=None if answer.version is None else int(answer.version),
@@ -52,7 +44,7 @@ def detect_at_endpoint(
         picture_id=None,
         width=image.width,
         height=image.height,
-        detections=detections,
+        detections=tuple(DetectedDocument.from_row(row, spec.labels) for row in answer.rows),
         out=None,
         notes=answer.notes or None,
     )

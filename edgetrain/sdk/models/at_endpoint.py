@@ -7,11 +7,13 @@ The endpoint answers with the task's *live* version, which a *promotion* may rep
 encode its input differently, so the work starts again if another one answers.
 """
 
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
 from edgetrain import keys
+from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import DetectorSpec, Manifest, ServedPointer, TaskSpec
 from edgetrain.errors import ModelNotFound, ServiceBusy
 from edgetrain.models.evaluation.verdicts import find_rare_class
@@ -40,11 +42,13 @@ def predict_at_endpoint(
     thresholds: Any = None,
     *,
     explain: bool = False,
+    say: Callable[[str], None] = SILENT.note,
 ) -> Predictions:
     """Return the answers of a task's live version.
 
     They all come from one version. `data` and `thresholds` have the forms that `edgetrain.predict` takes. The
     thresholds are applied here, and not at the endpoint, and so is `explain`. `models` is ModelsBucket.
+    `say` receives a note if the endpoint has to start.
 
     Raises:
         ModelNotFound: no version has been promoted.
@@ -59,7 +63,7 @@ def predict_at_endpoint(
     version = FIRST_VERSION if pointer is None else pointer.version
     for _ in range(ATTEMPTS):
         spec = read_served_description(models, task, version)
-        model = ServedModel(models, endpoints, task, version, spec)
+        model = ServedModel(models, endpoints, task, version, spec, say)
         explainer = Explainer(spec, model.encoder, partial(_read_file, models, task, version)) if explain else None
         manifest_key = keys.model_file(task, version, keys.MANIFEST_FILE)
         manifest = None if thresholds is None else find_record(models, manifest_key, Manifest)
