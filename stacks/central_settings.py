@@ -1,6 +1,5 @@
 """Settings of central training in the context."""
 
-import re
 from dataclasses import dataclass
 from typing import Final, Self
 
@@ -13,9 +12,6 @@ from stacks.serving import INSTANCE_TYPE
 from stacks.settings import read_matching_setting
 
 DEFAULT_INSTANCE: Final = "ml.m5.xlarge"
-DEFAULT_FEEDBACK: Final = 50
-# A rough check of EventBridge's syntax. The six fields of a cron expression take at least 11 characters.
-SCHEDULE: Final = r"rate\(\d+ (?:minute|hour|day)s?\)|cron\([^()]{11,}\)"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -24,15 +20,11 @@ class CentralSettings:
 
     `training_instance_type=ml.g5.xlarge`: the instance type of jobs whose input names no other.
     With GPUs, the container image contains TensorFlow for them. `training_image_uri=...`: a ready container image.
-    `retrain="rate(7 days)"`: retrain the detector at these times (an EventBridge schedule) if at least
-    `retrain_feedback=50` images were accepted since the last training.
     `notebook_instance_type=ml.t3.medium`: a notebook instance, which costs money while it exists.
     """
 
     instance_type: str = DEFAULT_INSTANCE
     image_uri: str | None = None
-    retrain: str | None = None
-    retrain_feedback: int = DEFAULT_FEEDBACK
     notebook_instance_type: str | None = None
 
     @classmethod
@@ -47,9 +39,6 @@ class CentralSettings:
             or DEFAULT_INSTANCE
         )
         has_gpus(instance_type)  # only for its check of the instance type
-        min_feedback = read_matching_setting(
-            node, "retrain_feedback", re.compile(r"[1-9]\d{0,5}"), "a whole number from 1"
-        )
         notebook = read_matching_setting(node, "notebook_instance_type", INSTANCE_TYPE, "one like ml.t3.medium")
         if notebook is not None:
             # The instance gets a clone of the project, so this refuses a deployment that is not made from a checkout.
@@ -59,10 +48,6 @@ class CentralSettings:
             image_uri=read_matching_setting(
                 node, "training_image_uri", IMAGE_URI, "ACCOUNT.dkr.ecr.REGION.amazonaws.com/REPOSITORY:TAG"
             ),
-            retrain=read_matching_setting(
-                node, "retrain", re.compile(SCHEDULE), "one like rate(7 days) or cron(0 3 ? * SUN *)"
-            ),
-            retrain_feedback=int(min_feedback or DEFAULT_FEEDBACK),
             notebook_instance_type=notebook,
         )
 

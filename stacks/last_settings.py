@@ -14,6 +14,7 @@ from constructs import Node
 
 from edgetrain.deployment.naming import DEPLOYING_VARIABLE
 from edgetrain.errors import EdgetrainError, UsageError
+from edgetrain.migrations.deployment.settings import explain_retired
 from stacks.settings import REGION_VARIABLE, read_project_context
 from stacks.site import ACCOUNT_VARIABLE
 
@@ -36,12 +37,15 @@ def keep_last_settings(node: Node, prefix: str) -> list[str]:
 
     given = read_project_context() | node.get_all_context()  # a null in cdk.json does not reach the context
     try:
-        kept = choose_kept(_read_last_settings(prefix), given)
+        last = _read_last_settings(prefix)
     except (BotoCoreError, ClientError, EdgetrainError) as error:
         unknown = list(choose_kept(dict.fromkeys(PROTECTIVE, ""), given))
         outcome = _describe_refusal(unknown) if unknown else "So only those of -c and cdk.json apply."
         _say(f"the deployed settings cannot be read: {str(error).rstrip('.')}. {outcome}")
         return unknown
+    if (retired := explain_retired(last)) is not None:
+        _say(retired)
+    kept = choose_kept(last, given)
     for name, value in kept.items():
         node.set_context(name, value)
     if kept:

@@ -18,6 +18,7 @@ from constructs import Node
 
 from edgetrain import limits
 from edgetrain.errors import UsageError
+from edgetrain.migrations.deployment.settings import RETIRED, format_schedule_command
 from stacks.project import PROJECT
 
 KEYS: Final = frozenset(
@@ -25,7 +26,7 @@ KEYS: Final = frozenset(
         *("target", "architecture", "encryption", "prefix"),
         *("serve", "serverless_memory", "serverless_concurrency", "instance_type", "shared_instance_type", "image_uri"),
         "endpoints",
-        *("training_instance_type", "training_image_uri", "retrain", "retrain_feedback", "notebook_instance_type"),
+        *("training_instance_type", "training_image_uri", "notebook_instance_type"),
         *(
             "cors_origins",
             "keep_images",
@@ -76,11 +77,16 @@ def check_keys(context: Mapping[str, Any]) -> None:
     """Check that every key is known.
 
     Raises:
-        UsageError: the message names the key, and the most similar known one.
+        UsageError: the message names the key, and the most similar known one or what replaces it.
     """
-    for key in context:
+    for key, value in context.items():
+        if key in RETIRED and value not in (None, ""):
+            raise UsageError(
+                f"-c {key}: schedules have replaced this setting: leave it out, also in cdk.json, "
+                f"and after deploying run `{format_schedule_command(context)}`"
+            )
         # A key with a colon belongs to the CDK or to a library, such as a cached look-up. No setting has one.
-        if key in KEYS or key.startswith(CDK_KEY_PREFIXES) or ":" in key:
+        if key in KEYS or key in RETIRED or key.startswith(CDK_KEY_PREFIXES) or ":" in key:
             continue
         near = get_close_matches(key, KEYS, n=1)
         expected = f"did you mean {near[0]}?" if near else f"expected one of {', '.join(sorted(KEYS))}"

@@ -21,8 +21,10 @@ from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.versions import ServedPointer
 from edgetrain.contracts.waiting import WaitReason
 
-#: A task has at most one schedule of each name. `deployed` is that of the setting `-c retrain`.
-ScheduleName = Literal["retrain", "evaluate", "deployed"]
+#: A task has at most one schedule of each name.
+ScheduleName = Literal["retrain", "evaluate"]
+#: The name of an attempt's schedule. `deployed` is only in stored attempts, which no budget has limited.
+RecordedName = Literal[ScheduleName, "deployed"]
 #: An attempt trains a version, compares it with the live one, makes it live, and gives it to devices.
 Phase = Literal["training", "comparing", "promoting", "rolling_out", "ended"]
 #: - `promoted`: the new version went live. `in_stages`: its roll-out has yet to pass all stages.
@@ -58,7 +60,7 @@ class Attempt(Contract):
 
     id: Identifier
     task: Identifier
-    schedule: ScheduleName = "retrain"
+    schedule: RecordedName = "retrain"
     architecture: Literal["federated", "central"]
     due_at: str
     phase: Phase
@@ -104,13 +106,13 @@ class TaskSchedule(Contract):
     """The state table's row of a schedule. A task has at most one for each purpose."""
 
     task: Identifier
-    purpose: Literal["retrain", "evaluate"]
+    purpose: ScheduleName
     architecture: Literal["federated", "central"]
     input: dict[str, Any] = Field(description="The given fields of a run's or a central training's input.")
-    every_seconds: int | None = Field(ge=limits.TICK_SECONDS, description="Null for that of `-c retrain`.")
-    #: The next due time. It is None for the schedule of `-c retrain`, whose due times arrive in `asked_at`.
-    next_at: str | None
-    monthly_dollars: float | None = Field(gt=0, description="For a calendar month (UTC).")
+    every_seconds: int = Field(ge=limits.TICK_SECONDS)
+    #: The next due time.
+    next_at: str
+    monthly_dollars: float = Field(gt=0, description="For a calendar month (UTC).")
     total_epsilon: float | None = Field(default=None, gt=0, description="For all attempts of the task, ever.")
     #: The stages in which devices get a new version, if the schedule rolls it out.
     rollout: StagePlan | None = None
@@ -123,9 +125,7 @@ class TaskSchedule(Contract):
     )
     #: When the schedule was created or last set.
     set_at: str
-    asked_at: str | None = Field(
-        default=None, description="A further due time, from `--now` or the rule of `-c retrain`."
-    )
+    asked_at: str | None = Field(default=None, description="A further due time, from `--now`.")
     is_removed: bool = Field(default=False, description="It is deleted once its current attempt is charged.")
     is_paused: bool = Field(
         default=False,
@@ -149,7 +149,7 @@ class TaskSchedule(Contract):
     @property
     def name(self) -> ScheduleName:
         """Return the name that distinguishes the schedule from the task's others."""
-        return "deployed" if self.every_seconds is None else self.purpose
+        return self.purpose
 
     @property
     def next_architecture(self) -> Literal["federated", "central"]:
@@ -176,9 +176,7 @@ class TaskSchedule(Contract):
         choice = " --rounds 0" if self.purpose == "evaluate" else ""
         if self.is_paused_by_operator:
             return f"paused by an operator. To resume it, run `edgetrain schedule {self.task}{choice} --resume`."
-        resume = f"run `edgetrain schedule {self.task}{choice} --now`"
-        if self.name != "deployed":
-            resume = f"set it again, or {resume}"
+        resume = f"set it again, or run `edgetrain schedule {self.task}{choice} --now`"
         if self.pause_reason is None:
             return f"paused after a restore: follow docs/runbook.md#after-a-restore, and then {resume}."
         return f"paused, because {self.pause_reason} To resume the schedule when the cause is gone, {resume}."

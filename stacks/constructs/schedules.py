@@ -7,23 +7,15 @@ A function that is called in this way is a *tick*. `create_tick` creates it with
 that RunSchedules needs in either stack are listed in `edgetrain/server/operations/grants.py`.
 In an `Access`, `data`, `runs` and `models` are grants on the three buckets, by patterns of keys. Devices follow
 a roll-out only if it is signed with the *publisher's key* in KMS.
-
-The setting `-c retrain` is separate from the schedules in the state table. It is an EventBridge expression, such as
-`rate(7 days)`, for the times at which the detector is retrained if enough feedback was accepted.
 """
 
-import json
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from aws_cdk import ArnFormat, Duration, Stack
-from aws_cdk import aws_events as events
-from aws_cdk import aws_events_targets as targets
+from aws_cdk import ArnFormat, Stack
 from aws_cdk import aws_iam as iam
 from aws_cdk import aws_stepfunctions as sfn
-from aws_cdk import aws_stepfunctions_tasks as tasks
-from constructs import Construct
 
 from edgetrain import keys
 from edgetrain.common import key_patterns as patterns
@@ -40,13 +32,9 @@ from edgetrain.server.api.models.routes import ROLL_OUT_MODEL
 from edgetrain.server.api.routes.base import DATA, MACHINE, MODELS, RUNS, STATE_TABLE
 from edgetrain.server.operations.grants import RUN_RECORDS, SCHEDULING
 from stacks.central_settings import CentralSettings
-from stacks.constructs.single_step import create_single_step_machine
 from stacks.routes.functions import RouteFunctions
 
 NAME: Final = "RunSchedules"
-#: How often the call for a due time of `-c retrain` is retried. The pauses double from a minute, and so add up to about
-#: eight and a half hours.
-DELIVERY_RETRIES: Final = 9
 # What both functions read, before their own grants are added.
 COMMON: Final = Access(
     data=Objects(reads=(patterns.DATA_POINTER, patterns.DATA_INDEX)),
@@ -123,10 +111,7 @@ def create_central_schedules(
     layers: Layers,
     lambdas: Path,
 ) -> LeastPrivilegeFunction:
-    """Create the RunSchedules of the stack Central, which starts executions of `machine`, the central training.
-
-    With `-c retrain`, also create the rule that passes each due time to that function.
-    """
+    """Create the RunSchedules of the stack Central, which starts executions of `machine`, the central training."""
     # The pattern for the ARNs of all executions of the state machine.
     executions = stack.format_arn(
         service="states",
@@ -136,10 +121,6 @@ def create_central_schedules(
     )
     # The files of a training that the function may read.
     records = (keys.TRAINING_FILE, keys.SCORED_FILE, keys.OUTCOME_FILE)
-    # The input of the trainings that `-c retrain` starts. Without the setting, the variable is `null`.
-    retrain_input = (
-        None if settings.retrain is None else {"task": "detection", "min_feedback": settings.retrain_feedback}
-    )
     tick = create_tick(
         stack,
         NAME,
@@ -153,7 +134,6 @@ def create_central_schedules(
         environment={
             **_name_stores(storage, machine.state_machine_arn),
             "TRAINING_INSTANCE_TYPE": settings.instance_type,
-            "RETRAIN_INPUT": json.dumps(retrain_input),
         },
         storage=storage,
         target=target,
@@ -162,26 +142,7 @@ def create_central_schedules(
         output="RunCentralSchedules",
     )
     add_outputs(stack, {"TrainingInstanceType": settings.instance_type})
-    if settings.retrain is not None:
-        event = events.RuleTargetInput.from_object({"time": events.EventField.time})
-        call = targets.SfnStateMachine(_create_delivery(stack, tick, storage), input=event)
-        events.Rule(stack, "Retrain", schedule=events.Schedule.expression(settings.retrain), targets=[call])
     return tick
-
-
-def _create_delivery(stack: Stack, tick: LeastPrivilegeFunction, storage: Storage) -> sfn.StateMachine:
-    """Create the state machine that passes a due time of `-c retrain` to the function, with retries.
-
-    The rule fires only once for each time, and Lambda does not retry a failed call of a tick. If the rule called the
-    function directly, one failure would lose that training.
-    """
-    scope = Construct(stack, "RetrainDelivery")
-    deliver = tasks.LambdaInvoke(scope, "DeliverTime", lambda_function=tick.function, retry_on_service_exceptions=False)
-    deliver.add_retry(
-        errors=[sfn.Errors.ALL], interval=Duration.minutes(1), backoff_rate=2, max_attempts=DELIVERY_RETRIES
-    )
-    comment = "Edgetrain: tells RunSchedules that the setting retrain is due."
-    return create_single_step_machine(scope, tick, deliver, comment=comment, timeout=Duration.days(1), storage=storage)
 
 
 def _allow_executions(machine: str, executions: str) -> tuple[tuple[ExecutionAction, str], ...]:

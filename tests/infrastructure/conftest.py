@@ -38,5 +38,4 @@ def settled(tmp_path_factory: pytest.TempPathFactory) -> Assembly:
         cors_origins="https://app.example, http://localhost:5173",
         alarm_topic_arn="arn:aws:sns:eu-central-1:123456789012:alarms",
         training_instance_type="ml.g5.xlarge",
-        retrain="rate(7 days)",
     )

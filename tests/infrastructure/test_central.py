@@ -11,7 +11,7 @@ from edgetrain import contracts
 from edgetrain.contracts import Contract
 from edgetrain.deployment.targets import aws_target
 from tests.helpers.templates.assemblies import synthesise
-from tests.helpers.templates.reading import CENTRAL, Assembly, grants, text
+from tests.helpers.templates.reading import CENTRAL, Assembly, grants
 
 FUNCTION = "AWS::Lambda::Function"
 
@@ -116,25 +116,6 @@ def test_the_function_of_schedules_starts_trainings_and_writes_only_its_own_rows
         "${TrainingCentralTraining}",
     }
     assert all(line.endswith(".json") for line in found if line.startswith("s3:"))
-
-
-def test_the_setting_retrain_calls_that_function_with_its_time_until_that_succeeds(
-    aws: Assembly, settled: Assembly
-) -> None:
-    assert "Retrain" not in aws.resources(CENTRAL, "AWS::Events::Rule")
-    rule = settled.resources(CENTRAL, "AWS::Events::Rule")["Retrain"]["Properties"]
-    (target,) = rule["Targets"]
-    assert (rule["ScheduleExpression"], text(target["Arn"])) == ("rate(7 days)", "${RetrainDeliveryMachine}")
-    machine = settled.resources(CENTRAL, "AWS::StepFunctions::StateMachine")["RetrainDeliveryMachine"]["Properties"]
-    (state,) = json.loads(text(machine["DefinitionString"]))["States"].values()
-    assert state["Parameters"] == {"FunctionName": "${RunSchedulesFunction.Arn}", "Payload.$": "$"}
-    assert state["Retry"] == [
-        {"ErrorEquals": ["States.ALL"], "IntervalSeconds": 60, "MaxAttempts": 9, "BackoffRate": 2}
-    ]
-    assert target["InputTransformer"] == {"InputPathsMap": {"time": "$.time"}, "InputTemplate": '{"time":<time>}'}
-    for assembly, given in ((aws, None), (settled, {"task": "detection", "min_feedback": 50})):
-        function = assembly.resources(CENTRAL, FUNCTION)["RunSchedulesFunction"]["Properties"]
-        assert json.loads(function["Environment"]["Variables"]["RETRAIN_INPUT"]) == given
 
 
 def test_the_image_uses_the_gpus_of_the_default_instance(aws: Assembly, settled: Assembly) -> None:

@@ -57,7 +57,7 @@ def test_a_setting_with_quotes_and_backslashes_is_read_as_it_was_given(tmp_path:
     from stacks.recorded_settings import record_settings
     from stacks.storage import StorageStack
 
-    settings = {"operator": "o'hara@example.org", "retrain": 'cron(0 3 ? * "\\=é" *)'}
+    settings = {"operator": "o'hara@example.org", "coco": 'a (b) "\\=é" *'}
     app = make_app(outdir=str(tmp_path), context=settings)
     record_settings(StorageStack(app, STORAGE))
     app.synth()

@@ -128,7 +128,6 @@ SMALL = {
     "endpoints": "shared",
     "cloudfront": "no",
     "keep_updates_days": "30",
-    "retrain": "rate(7 days)",
     "mask_keeper": "deploy",
 }
 

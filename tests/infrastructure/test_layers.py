@@ -269,7 +269,6 @@ def importer(opt: Path, runtime: Path) -> Iterator[subprocess.Popen[str]]:
         "SITE_BUCKET": "x",
         "STATE_MACHINE": "x",
         "WAKES_PER_DAY": "1",
-        "RETRAIN_INPUT": "null",
     }
     stores |= dict.fromkeys(("TRAINING_IMAGE", "TRAINING_ROLE_ARN", "TRAINING_INSTANCE_TYPE", "TRAINING_GPUS"), "x")
     stores["TRAINING_TAGS"] = "{}"

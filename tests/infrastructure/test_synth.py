@@ -86,7 +86,7 @@ def test_synth_is_offline_and_gives_the_same_bytes_twice(target: str, tmp_path: 
             "operator is 'ada': expected an e-mail address like ada@example.org, to which Cognito mails the password",
         ),
         ({"instance_type": "large", "endpoints": "yes"}, "instance_type is 'large': expected one like ml.c5.large"),
-        ({"retrain": "daily"}, "retrain is 'daily': expected one like rate(7 days) or cron(0 3 ? * SUN *)"),
+        ({"retrain": "rate(7 days)"}, "-c retrain: schedules have replaced this setting"),
     ],
 )
 def test_a_wrong_word_is_refused_before_anything_is_built(

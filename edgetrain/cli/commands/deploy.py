@@ -83,6 +83,7 @@ def deploy(
     from edgetrain.cli.deploying.plan import make_plan, parse_settings
     from edgetrain.cli.deploying.steps import Steps
     from edgetrain.cli.deploying.typed_command import TypedCommand
+    from edgetrain.migrations.deployment.settings import explain_retired
     from edgetrain.sdk.cloud.deployed_settings import read_settings
     from edgetrain.sdk.cloud.outputs import read_stacks
     from edgetrain.sdk.releases.upgrades import plan_upgrade
@@ -128,6 +129,8 @@ def deploy(
         plan = replace(plan, command=TypedCommand(words, typed))
         upgrade = plan_upgrade(connection)
         _warn_of_lost_settings(written, typed)
+        if (retired := explain_retired(last)) is not None:
+            console.note(retired)
         _confirm(connection, plan, upgrade, yes=yes)
         steps = Steps(connection, cloud_options, folder, plan)
         try:

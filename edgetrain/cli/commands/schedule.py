@@ -169,17 +169,13 @@ def _show(entries: "tuple[ScheduleEntry, ...]") -> None:
         does = "measures" if row.purpose == "evaluate" else "retrains"
         if row.architecture == "central":
             does += " centrally"
-        # The schedule that the deployment's setting `retrain` defines has no interval.
-        when = "at the times of `-c retrain`"
-        if row.every_seconds is not None and row.next_at is not None:
-            when = f"every {format_duration(row.every_seconds)}, next at {_format_minute(row.next_at)} UTC"
+        when = f"every {format_duration(row.every_seconds)}, next at {_format_minute(row.next_at)} UTC"
         rollout = "" if row.rollout is None else f", and rolls out with {format_stage_options(row.rollout)}"
         console.result(f"{row.task} {does} {when}{rollout}.")
         if entry.waiting is not None:
             console.result(printable(entry.waiting.sentence))
-        limit = "" if row.monthly_dollars is None else f" of {dollars(row.monthly_dollars)}"
         epsilon = "" if row.total_epsilon is None else f"; epsilon {entry.epsilon:g} of {row.total_epsilon:g}"
-        console.result(f"Spent: {dollars(entry.month_dollars)}{limit} this month{epsilon}.")
+        console.result(f"Spent: {dollars(entry.month_dollars)} of {dollars(row.monthly_dollars)} this month{epsilon}.")
         for attempt in entry.attempts:
             # The attempt's id is also that of its run. It is shown only for an attempt that has a cost.
             started = f" [{attempt.id}, {dollars(attempt.dollars)}]" if attempt.dollars else ""

@@ -140,6 +140,6 @@ def _describe_fleet(fleet: TaskFleet) -> str:
 
 def _describe_schedule(entry: ScheduleEntry) -> str:
     schedule = entry.schedule
-    when = "as deployed" if schedule.next_at is None else f"next at {schedule.next_at[:16].replace('T', ' ')} UTC"
+    when = f"next at {schedule.next_at[:16].replace('T', ' ')} UTC"
     spent = f"{numbers.dollars(entry.month_dollars)} this month"
     return f"{schedule.name}: {'paused' if schedule.is_paused else when}, {spent}"

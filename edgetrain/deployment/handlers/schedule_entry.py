@@ -5,8 +5,6 @@ central trainings, and in the stack Edge for federated runs and roll-outs. Only 
 `TRAINING_INSTANCE_TYPE`.
 """
 
-import json
-
 from edgetrain.deployment.handlers.stores import Stores
 from edgetrain.server.operations.schedules.services import CentralServices, EdgeServices, Services
 from edgetrain.server.state.central.jobs import SageMakerJobs
@@ -16,8 +14,7 @@ from edgetrain.storage.executions import StepFunctionsExecutions
 def connect_services(stores: Stores) -> Services:
     """Return the services of the function's stack; if a name is missing, the cold start fails."""
     if (instance_type := stores.environment.get("TRAINING_INSTANCE_TYPE")) is not None:
-        deployed_input = json.loads(stores.variable("RETRAIN_INPUT"))
-        return CentralServices(stores, SageMakerJobs(stores.client("sagemaker")), instance_type, deployed_input)
+        return CentralServices(stores, SageMakerJobs(stores.client("sagemaker")), instance_type)
     # Imported here, because only the function in the stack Edge has the layer with `cryptography`.
     from edgetrain.deployment.handlers.publisher_entry import rollouts
 

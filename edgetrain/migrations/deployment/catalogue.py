@@ -34,7 +34,7 @@ _TABLE: Final = (
     (2, "device_indexes.index_names", "Index the devices by name and by fleet"),
     (3, "device_indexes.index_reports", "Index the devices by task"),
     (4, "device_indexes.index_private_rounds", "Index the devices' private rounds"),
-    (5, "schedules.renew_schedules", "Store the schedules' yardsticks with their versions"),
+    (5, "schedules.renew_schedules", "Store the schedules' yardsticks with their versions, and give each a budget"),
     (6, "schedules.add_up_attempts", "Add up what the schedules have spent"),
     (7, "fleet_rows.renew_rollouts", "Give each roll-out its number and its selection"),
     (8, "fleet_rows.name_codes", "Record the valid enrolment code of each name"),
@@ -59,7 +59,7 @@ _READ: Final = (
 _CHANGED: Final = (
     *(row_keys.DYNAMO_MIGRATION, row_keys.DYNAMO_RUN_INDEX, row_keys.DYNAMO_ROLLOUTS, row_keys.DYNAMO_NEWEST_CODES),
     *(row_keys.DYNAMO_SCHEDULES, row_keys.DYNAMO_ATTEMPT_TOTALS, row_keys.dynamo_attempts("*")),
-    *(row_keys.dynamo_private_rounds("*"), patterns.DRIFT),
+    *(row_keys.dynamo_private_rounds("*"), patterns.DRIFT, row_keys.DYNAMO_ATTENTION),
 )
 #: The grants of the function that runs the steps. It can read no example and no update.
 ACCESS: Final = Access(
@@ -74,6 +74,9 @@ ACCESS: Final = Access(
         Rows(actions=("GetItem", "BatchGetItem", "Query"), partitions=(*_READ, *_CHANGED, *_INDEXES)),
         Rows(actions=("PutItem",), partitions=_CHANGED),
         Rows(actions=("BatchWriteItem",), partitions=_INDEXES),
-        Rows(actions=("DeleteItem",), partitions=(patterns.OPEN_ROUNDS,)),
+        Rows(
+            actions=("DeleteItem",),
+            partitions=(patterns.OPEN_ROUNDS, row_keys.DYNAMO_SCHEDULES, row_keys.DYNAMO_ATTENTION),
+        ),
     ),
 )

@@ -3,26 +3,62 @@
 import json
 from collections.abc import Iterator
 from functools import partial, reduce
+from typing import Final
 
 from edgetrain import keys
 from edgetrain.common import row_keys
-from edgetrain.contracts.schedules import Attempt
+from edgetrain.contracts.schedules import Attempt, TaskSchedule
+from edgetrain.migrations.deployment.settings import EVERY_DAYS, MONTHLY_DOLLARS
 from edgetrain.migrations.deployment.stored_rows import Json, list_tasks, rewrite
 from edgetrain.migrations.deployment.stores import Stores
 from edgetrain.server.state.attempts import TaskTotals, Totals
+from edgetrain.server.state.fleet.monitoring import MonitoringStore
+from edgetrain.server.state.schedule_attention import update_attention
+from edgetrain.server.state.schedules import ScheduleStore
 from edgetrain.storage.base import ObjectStore
-from edgetrain.storage.rows import TableRows
+from edgetrain.storage.rows import BODY, TableRows
+
+#: The task that the setting `retrain` has retrained.
+DETECTOR: Final = "detection"
+REPLACED: Final = "it replaces the setting retrain, and nobody has chosen its interval and its budget yet."
 
 
 def renew_schedules(stores: Stores, _position: str | None) -> None:
-    """Move the yardsticks of 0.8 from the schedules to their versions, and drop an input that 0.7 stored in vain."""
+    """Move the yardsticks of 0.8 to their versions, replace its setting `retrain`, and drop a vain input of 0.7."""
     move_yardsticks(stores.rows, stores.models)
+    _replace_setting(stores)
 
     def drop_input(schedule: Json) -> None:
         if schedule["purpose"] == "evaluate":  # whose runs refuse it
             schedule["input"].pop("accept_interface_change", None)
 
     rewrite(stores.rows, row_keys.DYNAMO_SCHEDULES, drop_input)
+
+
+def _replace_setting(stores: Stores) -> None:
+    """Turn the row of the setting `retrain` into an ordinary schedule, unless its task has one.
+
+    The row has neither an interval nor a budget. So the schedule is paused, which raises an alarm.
+    """
+    rows = stores.rows
+    key = row_keys.dynamo_task_entry(DETECTOR, "deployed")
+    if (item := rows.item(row_keys.DYNAMO_SCHEDULES, key)) is None:
+        return
+    stored = json.loads(item[BODY]["S"])
+    terms = {
+        "every_seconds": EVERY_DAYS * 86_400,
+        "next_at": stored["set_at"],
+        "asked_at": None,
+        "monthly_dollars": MONTHLY_DOLLARS,
+    }
+    pause = {"is_paused": True, "is_paused_by_operator": False, "pause_reason": REPLACED}
+    paused = TaskSchedule.model_validate_json(json.dumps(stored | terms | pause))
+    new_key = row_keys.dynamo_task_entry(DETECTOR, paused.name)
+    schedule = rows.change(row_keys.DYNAMO_SCHEDULES, new_key, TaskSchedule, lambda own: own or paused)
+    if schedule.pause_reason != REPLACED:
+        stores.warn(f"The setting retrain is gone, so only its own schedule retrains task {DETECTOR}.")
+    update_attention(ScheduleStore(rows), MonitoringStore(rows), schedule)
+    rows.delete(row_keys.DYNAMO_SCHEDULES, key)
 
 
 def move_yardsticks(rows: TableRows, models: ObjectStore) -> None:

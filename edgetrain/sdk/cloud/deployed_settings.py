@@ -20,6 +20,7 @@ from edgetrain.common.application.places import application_dir
 from edgetrain.deployment.endpoint_settings import OWN_ENDPOINT_TASKS, list_served_tasks
 from edgetrain.deployment.naming import SETTING_OUTPUT, prefix_of
 from edgetrain.errors import UsageError
+from edgetrain.migrations.deployment.settings import RETIRED
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import (
     MAIN_STACK,
@@ -138,9 +139,10 @@ def choose_kept(
 ) -> dict[str, str]:
     """Return those of the `last` settings that stay, because the `given` ones do not replace them.
 
-    An empty value is given, too: it selects the default. `only` limits the result to these names.
+    An empty value is given, too: it selects the default. `only` limits the result to these names. A setting
+    that no longer exists never stays.
     """
-    kept = _drop_replaced(last, given)
+    kept = _drop_replaced(last, {**given, **dict.fromkeys(RETIRED)})
     return {name: value for name, value in sorted(kept.items()) if only is None or name in only}
 
 

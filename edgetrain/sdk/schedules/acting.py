@@ -4,16 +4,16 @@ A schedule is a row in the state table. Functions in the cloud look at these row
 advance the *attempts*, each of which is one retraining or one evaluation. This module starts no attempt itself: it
 changes the row, and invokes a tick, which saves waiting for the next minute.
 
-A schedule's `purpose` is to retrain or only to evaluate. The one named "deployed" comes from the deployment's setting
-`-c retrain`. `update_attention` refreshes the task's entry under *Needs attention* after a schedule has changed.
+A schedule's `purpose` is to retrain or only to evaluate. `update_attention` refreshes the task's entry under *Needs
+attention* after a schedule has changed.
 *Stages* are the growing percentages of devices to which a new version is rolled out before it is promoted.
 """
 
 import time
 from datetime import UTC, datetime
-from typing import Any, Final
+from typing import Final
 
-from edgetrain.contracts.schedules import Attempt, ScheduleEntry, TaskSchedule, format_time
+from edgetrain.contracts.schedules import Attempt, ScheduleEntry, format_time
 from edgetrain.deployment.naming import FORMAT_OUTPUTS
 from edgetrain.errors import UsageError
 from edgetrain.migrations.deployment.catalogue import FORMAT
@@ -81,12 +81,9 @@ def run_now(session: Session, task: str, *, is_evaluation: bool) -> Attempt:
         schedule = change_schedule(
             store, task, name, lambda row: {} if row.current or row.asked_at else {"asked_at": now}
         )
-        for one in store.schedules(task):
-            # This includes the schedule of `-c retrain`. Setting a schedule again ends its pause, but that one cannot
-            # be set by a command.
-            if one.is_paused and one.purpose == schedule.purpose:
-                # Pausing with None ends the pause.
-                update_attention(store, MonitoringStore(store.rows), store.set_paused(one, None))
+        if schedule.is_paused:
+            # Pausing with None ends the pause.
+            update_attention(store, MonitoringStore(store.rows), store.set_paused(schedule, None))
     due_at = schedule.asked_at if schedule.current is None else schedule.current.due_at
     noted = set[str]()
     while True:
@@ -122,15 +119,9 @@ def remove_schedule(session: Session, task: str, *, is_evaluation: bool) -> None
     """Remove a task's schedule, and stop its attempt. `is_evaluation` chooses the one that only measures."""
     store = connect_schedules(session)
     outputs = read_outputs(session.connection)
-
-    def mark_removed(row: TaskSchedule) -> dict[str, Any]:
-        # The deployment's setting `-c retrain` makes this schedule, and the next tick would store it again.
-        if row.name == "deployed" and MACHINES["central"] in outputs:
-            raise UsageError(f"the schedule of task {task!r} is the deployment's setting: deploy without `-c retrain`")
-        return {"is_removed": True, "rollout": None}
-
+    name = choose_schedule(store, task, is_evaluation=is_evaluation)
     with session.record("RemoveSchedule", task=task):
-        schedule = change_schedule(store, task, choose_schedule(store, task, is_evaluation=is_evaluation), mark_removed)
+        schedule = change_schedule(store, task, name, lambda _: {"is_removed": True, "rollout": None})
     # The schedule has no `rollout` now, so this withdraws its permission to roll out.
     allow_rollouts(session.federation.models, schedule)
     # With an attempt in progress, the row stays until a tick has charged that attempt's cost.

@@ -1,8 +1,7 @@
 """`Deployment.schedules`: retrain or measure a task unattended.
 
-An *attempt* is one firing of a schedule. `word_for_python` rewrites the commands in messages as Python calls. `-c
-retrain` is a setting of the deployment that defines a schedule. The methods import what they need when they are called,
-so that creating a `Deployment` does not load those modules.
+An *attempt* is one firing of a schedule. The methods import what they need when they are called, so that creating a
+`Deployment` does not load those modules.
 """
 
 from collections.abc import Mapping, Sequence
@@ -162,7 +161,7 @@ class Schedules:
             evaluation: Choose the schedule that only measures, if the task has both.
 
         Raises:
-            UsageError: The task has no such schedule, or only that of `-c retrain`.
+            UsageError: The task has no such schedule.
         """
         from edgetrain.sdk.schedules.acting import remove_schedule
 

@@ -11,8 +11,7 @@ names in that row what the next step starts. So ticks may be lost, repeated or c
 federated runs and central trainings. Both read all schedules, and `services.architecture` says which one this is.
 Further terms:
 
-- A schedule's *purpose* is `retrain` or `evaluate`, and that is also its `name`. The exception is the schedule of the
-  deployment's setting `-c retrain`, whose name is `deployed`.
+- A schedule's *purpose* is `retrain` or `evaluate`, and that is also its `name`.
 - To *claim* a due time is to store its attempt as the schedule's `current` one.
 - A schedule's `problem` is an ended attempt that needs *attention*, which is an entry that the operator sees.
 - `schedule.rollout` is the plan of stages for new versions. `stores.devices.rollout` returns the task's actual
@@ -48,17 +47,13 @@ ALLOWANCE: Final = Allowance(processor_seconds=10, seconds=35)
 
 
 def run_schedules(services: Services, event: Mapping[str, Any], now: datetime) -> None:
-    """Take the steps that are possible now. The event may name one `task`; the rule of `-c retrain` sends its `time`.
+    """Take the steps that are possible now. The event may name one `task`.
 
     Raises:
         Exception: the first error of a schedule, after all others have had their turn.
     """
     failures = Failures()
     schedules = _read_schedules(services.stores, event.get("task"), failures)
-    if isinstance(services, CentralServices) and "task" not in event:
-        with failures.collect("-c retrain"):
-            if _mirror_setting(services, schedules, event.get("time"), now):
-                schedules = services.stores.schedules.schedules()
     for schedule in ALLOWANCE.take_shuffled(schedules):
         with failures.collect(schedule.task), caused_by("schedule"):
             _run_schedule(services, schedule, now)
@@ -85,39 +80,6 @@ def _run_schedule(services: Services, schedule: TaskSchedule, now: datetime) -> 
             row = _store(services.stores, row, followed)
         else:
             row = _advance(services, row, now) or _claim(services, row, now)
-
-
-def _mirror_setting(
-    services: CentralServices, schedules: list[TaskSchedule], due_at: str | None, now: datetime
-) -> bool:
-    """Make the schedule's row agree with the setting `-c retrain`, and return whether the row was written.
-
-    The row exists while that setting is deployed. It has no interval: the setting's own EventBridge rule decides when
-    it is due, and passes that time as `due_at`.
-    """
-    store = services.stores.schedules
-    given = services.deployed_input
-    row = next((one for one in schedules if one.name == "deployed"), None)
-    if given is None:
-        return row is not None and store.replace(row, is_removed=True) is not None
-    if row is not None and row.input == given and not row.is_removed and due_at is None:
-        return False
-    fields: dict[str, Any] = {"input": {**given}, "is_removed": False}
-    if due_at is not None:  # a late repetition must not replace a newer time
-        fields["asked_at"] = max(format_time(datetime.fromisoformat(due_at)), (row and row.asked_at) or "")
-    # The row to which `fields` are applied if none is stored yet.
-    first = TaskSchedule(
-        task=given["task"],
-        purpose="retrain",
-        architecture="central",
-        input={},
-        every_seconds=None,
-        next_at=None,
-        monthly_dollars=None,
-        set_at=format_time(now),
-    )
-    store.change(first.task, first.name, lambda stored: (stored or first).model_copy(update=fields))
-    return True
 
 
 def _follow_rollout(services: Services, schedule: TaskSchedule, now: datetime) -> TaskSchedule:
@@ -258,10 +220,10 @@ def _claim(services: Services, schedule: TaskSchedule, now: datetime) -> TaskSch
     return claimed
 
 
-def _find_due_time(schedule: TaskSchedule, now: datetime) -> tuple[str | None, str | None]:
+def _find_due_time(schedule: TaskSchedule, now: datetime) -> tuple[str | None, str]:
     """Return the time that is due, if any, and the next one. Of several missed times only the last is due."""
-    # `asked_at` is an extra due time, from `--now` or from the rule of `-c retrain`.
-    if schedule.next_at is None or schedule.every_seconds is None or schedule.next_at > format_time(now):
+    # `asked_at` is an extra due time, from `--now`.
+    if schedule.next_at > format_time(now):
         return schedule.asked_at, schedule.next_at
     first = datetime.fromisoformat(schedule.next_at)
     every = timedelta(seconds=schedule.every_seconds)

@@ -13,7 +13,7 @@ from pydantic import Field
 
 from edgetrain.common import row_keys
 from edgetrain.contracts import Contract
-from edgetrain.contracts.schedules import Attempt, ScheduleName
+from edgetrain.contracts.schedules import Attempt, RecordedName
 from edgetrain.storage.rows import TableRows
 
 #: The latest attempts that are shown with a schedule.
@@ -66,11 +66,11 @@ class Totals(Contract):
 class TaskTotals(Contract):
     """The state table's row with the totals of all schedules that a task has had."""
 
-    schedules: dict[ScheduleName, Totals] = Field(default_factory=dict)
+    schedules: dict[RecordedName, Totals] = Field(default_factory=dict)
     #: Always null. `migrations/deployment/schedules.py` says why it is stored.
     unread_after: None = None
 
-    def get(self, name: ScheduleName) -> Totals:
+    def get(self, name: RecordedName) -> Totals:
         """Return the totals of one schedule."""
         return self.schedules.get(name) or Totals()
 

@@ -166,9 +166,9 @@ def _describe_terms(schedule: TaskSchedule, prefix: str = "") -> dict[str, objec
     """Return a schedule's times, budgets, rounds and stages, with a prefix before each name."""
     seconds = schedule.every_seconds
     # Only attempts that are whole days apart have one time of day.
-    next_at = schedule.next_at if seconds is not None and seconds % 86_400 == 0 else None
+    next_at = schedule.next_at if seconds % 86_400 == 0 else None
     terms = {
-        "every": None if seconds is None else format_duration(seconds),
+        "every": format_duration(seconds),
         "at": None if next_at is None else f"{datetime.fromisoformat(next_at):%H:%M}",
         "monthly_dollars": schedule.monthly_dollars,
         "total_epsilon": schedule.total_epsilon,

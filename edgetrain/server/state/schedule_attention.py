@@ -16,11 +16,7 @@ from edgetrain.server.state.schedules import ScheduleStore
 #: The outcomes of an attempt that need attention, each with its words.
 PROBLEMS: Final = {"failed": "has failed", "budget_spent": "has spent its budget", "needs_person": "needs a person"}
 #: A schedule's name -> the subject of a sentence about it.
-SUBJECTS: Final = {
-    "retrain": "The schedule",
-    "evaluate": "The schedule that measures",
-    "deployed": "The schedule of `-c retrain`",
-}
+SUBJECTS: Final = {"retrain": "The schedule", "evaluate": "The schedule that measures"}
 
 
 def update_attention(schedules: ScheduleStore, monitoring: MonitoringStore, changed: TaskSchedule) -> None:

@@ -1,9 +1,8 @@
 """Choose one of a task's schedules, and pause, resume or otherwise change it.
 
 A *schedule* is a row in the state table that starts work without an operator, and each such start is an *attempt*. A
-task has at most one schedule of each name: "retrain" trains it again, "evaluate" only measures it, and "deployed" is
-the retraining that the CDK setting `-c retrain` has set up. A removed schedule keeps its row, with `is_removed`. A
-`ScheduleEntry` is a schedule's summary for users.
+task has at most one schedule of each name: "retrain" trains it again, and "evaluate" only measures it. A removed
+schedule keeps its row, with `is_removed`. A `ScheduleEntry` is a schedule's summary for users.
 """
 
 from collections.abc import Callable
@@ -22,10 +21,9 @@ from edgetrain.server.state.seen import apply_once, check_schedule
 def choose_schedule(store: ScheduleStore, task: str, *, is_evaluation: bool) -> ScheduleName:
     """Return the name of the schedule that a command means.
 
-    With `is_evaluation` that is "evaluate". Otherwise it is the first that the task has of "retrain", "deployed" (the
-    one of `-c retrain`) and "evaluate", or "retrain" if it has none.
+    With `is_evaluation` that is "evaluate". Otherwise it is "retrain", unless the task has only the other one.
     """
-    names: tuple[ScheduleName, ...] = ("evaluate",) if is_evaluation else ("retrain", "deployed", "evaluate")
+    names: tuple[ScheduleName, ...] = ("evaluate",) if is_evaluation else ("retrain", "evaluate")
     stored = {one.name for one in store.schedules(task) if not one.is_removed}
     return next((name for name in names if name in stored), names[0])
 

@@ -281,7 +281,7 @@ def store_schedule(
 
 def _choose_next_time(stored: TaskSchedule, terms: ScheduleTerms) -> str:
     """Return when a schedule that replaces the `stored` one is first due."""
-    if terms.is_time_given or stored.next_at is None:
+    if terms.is_time_given:
         return format_time(terms.first_at)
     if stored.every_seconds == terms.every_seconds:
         return stored.next_at

@@ -123,7 +123,7 @@ class ScheduleStore:
 
     def keep_appointment(self, schedule: TaskSchedule, now: datetime) -> None:
         """Tell the task's devices to be awake during the schedule's current attempt, or else for its next one."""
-        if not schedule.has_devices or schedule.next_at is None:
+        if not schedule.has_devices:
             return
         at = now if schedule.current is not None else max(now, datetime.fromisoformat(schedule.next_at))
         begins_at = at.timestamp() - APPOINTMENT_LEAD_SECONDS
@@ -136,8 +136,7 @@ class ScheduleStore:
         """Record and charge an attempt that has ended, once. One with a charge or a version never expires."""
         expires_at = None
         if not (attempt.dollars or attempt.epsilon or attempt.version):
-            # The schedule that is deployed with `-c retrain` has no interval in its row, so a day is assumed.
-            expires_at = now.timestamp() + KEPT_INTERVALS * (schedule.every_seconds or 86_400)
+            expires_at = now.timestamp() + KEPT_INTERVALS * schedule.every_seconds
         self.ended.add(attempt.replace(ended_at=format_time(now)), expires_at)
 
     def attempts(self, task: str, totals: TaskTotals | None = None) -> list[Attempt]:

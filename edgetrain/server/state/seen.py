@@ -127,10 +127,7 @@ def _describe_schedule(row: TaskSchedule | None) -> str:
     state = "active"
     if row.is_paused:
         state = "paused by an operator" if row.is_paused_by_operator else "paused"
-    terms = ""
-    # The schedule of `-c retrain` has neither.
-    if row.every_seconds is not None and row.monthly_dollars is not None:
-        terms = f", with an interval of {format_duration(row.every_seconds)} and ${row.monthly_dollars:g} a month"
+    terms = f", with an interval of {format_duration(row.every_seconds)} and ${row.monthly_dollars:g} a month"
     stages = "" if row.rollout is None else f", and rolls out {_describe_stages(row.rollout)}"
     return f"it is now {state}. It was last set on {_format_time(row.set_at)}{terms}{stages}"
 

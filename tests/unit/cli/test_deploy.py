@@ -25,7 +25,7 @@ EARLIER = {"DataBucket": "d", "ApiUrl": "a", "SharedEndpoint": "s", "ObjectsEndp
 RECORDED = EARLIER | {
     "SettingCount": "2",
     "SettingEncryption": "encryption=kms",
-    "SettingRetrain": "retrain=rate(7 days)",
+    "SettingCloudfront": "cloudfront=no",
 }
 
 
@@ -39,14 +39,14 @@ def test_a_new_deployment_has_one_endpoint():
 
 @pytest.mark.parametrize("kept", [{"endpoints": "yes"}, {"endpoints": "no"}, {"serve": "pumps"}, {"encryption": "kms"}])
 def test_not_even_a_reset_drops_endpoints_or_another_protective_setting(kept):
-    last = kept | {"retrain": "rate(7 days)"}
+    last = kept | {"cloudfront": "no"}
     assert make_plan((), EARLIER, last, added=(), given={}, reset=True).settings == kept
 
 
 def test_settings_stay_until_they_are_changed_and_unknown_ones_are_not_guessed():
-    assert plan(RECORDED).settings == {"encryption": "kms", "retrain": "rate(7 days)"}
-    changed = plan(RECORDED, retrain="", keep_images="never")
-    assert changed.describe_settings() == "encryption=kms, keep_images=never, retrain at its default (was rate(7 days))"
+    assert plan(RECORDED).settings == {"encryption": "kms", "cloudfront": "no"}
+    changed = plan(RECORDED, cloudfront="", keep_images="never")
+    assert changed.describe_settings() == "cloudfront at its default (was no), encryption=kms, keep_images=never"
     with pytest.raises(UsageError, match=r"no record of its settings.*--reset-settings"):
         plan(EARLIER)
 
@@ -181,20 +181,30 @@ def test_an_upgrade_is_named_before_the_question(edgetrain_, world, monkeypatch)
 def test_it_bootstraps_only_if_needed_and_prints_its_commands(edgetrain_, world):
     assert edgetrain_("deploy", "--yes").code == 0
     world.findings = [fail("bootstrap", "missing", "")]
-    printed = edgetrain_("deploy", "--yes", "--operator", "ada", "-c", "retrain=rate(7 days)").stdout
+    printed = edgetrain_(
+        "deploy", "--yes", "--operator", "ada", "-c", "cors_origins=https://a.example, https://b.example"
+    ).stdout
     assert world.calls == ["synth", "deploy", "setup", "synth", "bootstrap", "deploy", "setup"]
-    assert "-c 'retrain=rate(7 days)'\n" in printed
+    assert "-c 'cors_origins=https://a.example, https://b.example'\n" in printed
     assert "endpoints=" not in printed
     assert "$ npx cdk bootstrap aws://210987654321/eu-west-1 " in printed
     assert "$ edgetrain setup --operator ada " in printed
 
 
 def test_the_deployed_settings_are_passed_to_the_synthesis(edgetrain_, world):
-    world.last = {"keep_images": "never", "second_factor": "required", "retrain": "rate(7 days)"}
+    world.last = {"keep_images": "never", "second_factor": "required"}
     printed = edgetrain_("deploy", "--yes", "-c", "second_factor=optional").stdout
-    assert "-c keep_images=never -c 'retrain=rate(7 days)' -c second_factor=optional\n" in printed
+    assert "-c keep_images=never -c second_factor=optional\n" in printed
     assert "second_factor=optional (was required)" in printed
     assert world.environments["synth"]["EDGETRAIN_DEPLOYING"]
+
+
+def test_a_deployment_with_the_setting_retrain_is_upgraded_and_told_its_schedule(edgetrain_, world):
+    world.last = {"retrain": "rate(12 hours)", "retrain_feedback": "20"}
+    result = edgetrain_("deploy", "--yes")
+    assert world.calls == ["synth", "deploy", "setup"]
+    assert "-c retrain" not in result.stdout
+    assert "`edgetrain schedule detection --central --min-feedback 20 --every 12hours " in result.stderr
 
 
 def test_an_outdated_copy_of_the_application_is_refused(edgetrain_, world):

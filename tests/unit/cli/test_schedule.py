@@ -127,12 +127,6 @@ def test_a_schedule_cannot_force_its_measurements(schedule, tmp_path):
     assert "never ends a version's epsilon" in schedule(f"{WEEKLY} --rounds 0 --base-version 1 --input {file}").sentence
 
 
-def test_the_deployments_schedule_names_its_setting(schedule, cloud):
-    cloud.set(every_seconds=None, next_at=None, monthly_dollars=None)
-    assert "at the times of `-c retrain`" in schedule().stdout
-    assert "deploy without `-c retrain`" in schedule("toy --remove").sentence
-
-
 @pytest.mark.parametrize("line", ["toy --now", "toy --every 1d --monthly-dollars 5"])
 def test_a_restore_pauses_it_until_it_is_run_or_set_again(schedule, cloud, monkeypatch, tmp_path, line):
     def start():

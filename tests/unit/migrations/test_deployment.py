@@ -27,8 +27,10 @@ from edgetrain.migrations.deployment.catalogue import ACCESS, FORMAT, STEPS
 from edgetrain.server.api.http import Response
 from edgetrain.server.state.attempts import AttemptStore
 from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.server.state.fleet.tickets import DynamoTickets
 from edgetrain.server.state.run_index import read_places
+from edgetrain.server.state.schedules import ScheduleStore
 from edgetrain.storage.base import read_record
 from edgetrain.storage.rows import TableRows, row_key
 from tests.helpers.api.serving import serve_route
@@ -59,6 +61,16 @@ SCHEDULE = json.loads(
     '"set_at":"2026-01-01T03:00:00.000+00:00","asked_at":null,"is_removed":false,"is_paused":false,"problem":null,'
     '"current":null}'
 )
+#: The row of the setting `retrain` of release 0.8.
+SETTING = SCHEDULE | {
+    "task": "detection",
+    "architecture": "central",
+    "input": {"task": "detection", "min_feedback": 20},
+    "every_seconds": None,
+    "next_at": None,
+    "monthly_dollars": None,
+    "yardsticks": {},
+}
 YARDSTICK = Yardstick(metrics={"accuracy": 0.99}, test_examples=100)
 KEY = "-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----\n"
 WRITES = ("PutItem", "BatchWriteItem", "DeleteItem")
@@ -193,6 +205,28 @@ def test_todays_code_reads_all_of_it(table):
         devices.codes.use("first", "device", NOW, lambda _: None)
     assert isinstance(devices.codes.use("a-second", "device", NOW, lambda _: None), EnrolmentRow)
     assert json.loads(table.rows["ROLLOUTS"]["toy"]["body_before"]["S"]) == ROLLOUT
+
+
+def test_the_setting_retrain_becomes_a_paused_schedule_that_raises_an_alarm(table):
+    current = ATTEMPT | {"task": "detection", "schedule": "deployed", "phase": "training", "outcome": None}
+    table.store("SCHEDULES", "detection#deployed", SETTING | {"current": current})
+    assert migrate(table) == ()
+    rows = TableRows(MemoryTable(table.rows), "table")
+    (schedule,) = ScheduleStore(rows).schedules("detection")
+    assert [*table.rows["SCHEDULES"]] == ["toy#retrain", "detection#retrain"]
+    assert (schedule.input, schedule.current.id, schedule.is_paused) == (SETTING["input"], "a", True)
+    (attention,) = MonitoringStore(rows).list_attention()
+    assert attention.is_alarming
+    assert "paused, because it replaces the setting retrain" in attention.summary
+
+
+def test_a_schedule_next_to_the_setting_retrain_stays_as_it_is(table):
+    own = SCHEDULE | {"task": "detection"}
+    table.store("SCHEDULES", "detection#deployed", SETTING)
+    table.store("SCHEDULES", "detection#retrain", own)
+    assert migrate(table) == ("The setting retrain is gone, so only its own schedule retrains task detection.",)
+    assert own.items() <= table.read("SCHEDULES", "detection#retrain").items()
+    assert "detection#deployed" not in table.rows["SCHEDULES"]
 
 
 @pytest.mark.parametrize("disturbance", ["kill", "second process"])

@@ -39,6 +39,13 @@ def test_omitted_settings_stay_and_are_named(capsys):
     assert keep(second_factor="") == ({"cloudfront": "no"}, [])
 
 
+def test_the_setting_retrain_is_dropped_with_its_remedy(monkeypatch, capsys):
+    last = LAST | {"retrain": "cron(0 3 ? * SUN *)", "retrain_feedback": "20"}
+    monkeypatch.setattr(deployed_settings, "read_settings", lambda *_: last)
+    assert keep() == (LAST, [])
+    assert "`edgetrain schedule detection --central --min-feedback 20 --every 7d " in capsys.readouterr().err
+
+
 def test_null_in_cdk_json_restores_the_default(monkeypatch):
     monkeypatch.setattr(last_settings, "read_project_context", lambda: {"cloudfront": None})
     assert keep() == ({"second_factor": "required"}, [])

@@ -75,6 +75,13 @@ def test_a_key_with_a_typing_mistake(context: dict[str, Any], sentence: str) -> 
     assert sentence in str(caught.value)
 
 
+@pytest.mark.parametrize(("key", "value"), [("retrain", "rate(7 days)"), ("retrain_feedback", 20)])
+def test_a_setting_that_schedules_have_replaced_is_refused_unless_it_is_empty(key: str, value: object) -> None:
+    with pytest.raises(UsageError, match=f"-c {key}: .*`edgetrain schedule detection --central --min-feedback"):
+        check_keys({key: value})
+    check_keys({key: ""})
+
+
 @pytest.mark.parametrize("region", [None, "", "eu-central-1", "us-east-1"])
 def test_a_region_that_has_everything(region: str | None) -> None:
     check_region(region)

@@ -57,9 +57,7 @@ class StoredSchedule(Contract):
 class ScheduleChoice(Contract):
     """One of a task's schedules."""
 
-    name: ScheduleName = Field(
-        default="retrain", description="`evaluate` only measures, and `deployed` is that of the setting `-c retrain`."
-    )
+    name: ScheduleName = Field(default="retrain", description="`evaluate` only measures.")
     seen: SeenSchedule | None = optional(SEEN)
 
 

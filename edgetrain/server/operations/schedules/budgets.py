@@ -5,7 +5,6 @@ job. A schedule may have two budgets: dollars for each month, and a total epsilo
 `ScheduleEntry` has what is spent of them, in `month_dollars` and `epsilon`.
 """
 
-from math import inf
 from typing import Final
 
 from edgetrain import limits
@@ -31,8 +30,8 @@ def price_job(instance_type: str, seconds: float) -> float:
 
 
 def compute_dollars_left(entry: ScheduleEntry) -> float:
-    """Return the rest of this month's budget, which is infinite if the schedule has none."""
-    return (entry.schedule.monthly_dollars or inf) - entry.month_dollars
+    """Return the rest of this month's budget."""
+    return entry.schedule.monthly_dollars - entry.month_dollars
 
 
 def explain_spent_budget(entry: ScheduleEntry, needed_dollars: float, epsilon: float = 0) -> str | None:
@@ -44,7 +43,7 @@ def explain_spent_budget(entry: ScheduleEntry, needed_dollars: float, epsilon: f
             f"epsilon {entry.epsilon:g} of {total:g} is spent, and an attempt takes {epsilon:g}: "
             "this budget never renews, so raise --total-epsilon, or remove the schedule"
         )
-    if monthly is not None and needed_dollars > compute_dollars_left(entry):
+    if needed_dollars > compute_dollars_left(entry):
         return (
             f"{dollars(entry.month_dollars)} of this month's {dollars(monthly)} are spent, and an attempt needs at "
             f"least {dollars(needed_dollars)}: raise --monthly-dollars, or wait for the next month"

@@ -69,9 +69,6 @@ def plan_attempt(
     totals = stores.schedules.ended.read_totals(schedule.task)
     entry = summarise_schedule(schedule, totals, datetime.fromisoformat(attempt.due_at))
     attempt = attempt.replace(live_version=find_live_version(stores.models, stores.devices, schedule.task))
-    # The schedule of the setting `-c retrain` has no budgets, and its input is used as it is.
-    if schedule.name == "deployed":
-        return attempt.replace(input=schedule.input)
     if schedule.purpose == "evaluate":
         return _plan_evaluation(stores, entry, attempt)
     rollout = None if schedule.rollout is None else stores.devices.rollout(schedule.task)
@@ -110,7 +107,7 @@ def _hash_data(stores: RetrainingStores, schedule: TaskSchedule, attempt: Attemp
     if schedule.has_devices:
         # A device that does not report when its data changed may have new ones. It counts if it was seen within the
         # schedule's interval, or within a day if that is longer.
-        since = datetime.fromisoformat(attempt.due_at).timestamp() - max(schedule.every_seconds or 0, 86_400)
+        since = datetime.fromisoformat(attempt.due_at).timestamp() - max(schedule.every_seconds, 86_400)
         devices = [*islice(stores.tickets.all_checked_in(schedule.task), limits.SAMPLED_DEVICES + 1)]
         if len(devices) > limits.SAMPLED_DEVICES:  # any of the others may have new data
             return None

@@ -82,13 +82,11 @@ class CentralServices:
     """The services of the function in the stack Central.
 
     `jobs` reports what a SageMaker job has used, and `instance_type` is the deployment's type for training jobs.
-    `deployed_input` is the training's input for the schedule that the setting `-c retrain` defines.
     """
 
     stores: RetrainingStores
     jobs: Jobs
     instance_type: str
-    deployed_input: Mapping[str, Any] | None = None
     architecture: Literal["central"] = "central"
 
 

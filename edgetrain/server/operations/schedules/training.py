@@ -136,8 +136,7 @@ def follow_training(services: CentralServices, schedule: TaskSchedule, attempt: 
 def _price_training(services: CentralServices, record: TrainingRecord, execution: Execution) -> float:
     """Return the dollars of a training's job.
 
-    An instance without a known price counts as 0. Only the schedule that the CDK context setting `retrain` creates may
-    use one, and that schedule has no budget.
+    An instance without a known price counts as 0.
     """
     job = services.jobs.usage(record.job_name)
     if job is None or job.instance_type not in prices.SAGEMAKER_HOUR:

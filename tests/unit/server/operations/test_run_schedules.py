@@ -3,7 +3,6 @@
 from dataclasses import replace
 from datetime import timedelta
 from types import SimpleNamespace
-from unittest.mock import ANY, Mock
 
 import pytest
 
@@ -450,30 +449,15 @@ def test_a_central_job_gets_the_time_that_is_left_and_the_other_function_rolls_o
     assert cloud.tick(DAY, central).outcome == "budget_spent"
 
 
-def test_the_setting_keeps_its_input_and_a_second_delivery_starts_nothing(cloud, central):
-    given = {"task": "toy", "min_feedback": 50}
-    time = "2026-03-02T03:00:00Z"
-    deployed = replace(central, deployed_input=given)
-    assert (cloud.tick(services=deployed), len(cloud.schedules.schedules())) == (None, 1)
-    cloud.tick(services=deployed, time=time)
-    assert cloud.running()[1] == given | {"release_terms": ANY}
-    cloud.end()
-    cloud.tick(services=deployed, time=time)
-    assert [one.outcome for one in cloud.schedules.attempts("toy")] == ["nothing_new"]
-    cloud.tick(services=central)
-    assert (cloud.schedules.schedules(), len(cloud.executions.known)) == ([], 1)
-
-
-def test_a_time_of_the_setting_survives_a_failed_call_and_starts_once(cloud, central, monkeypatch):
-    deployed = replace(central, deployed_input={"task": "toy", "min_feedback": 50})
-    time = "2026-03-02T03:00:00Z"
-    with monkeypatch.context() as patch:
-        patch.setattr(cloud.table, "put_item", Mock(side_effect=TransientError("throttled")))
-        with pytest.raises(TransientError):
-            cloud.tick(services=deployed, time=time)
+def test_a_central_schedule_asks_for_new_feedback_at_each_time(cloud, central):
+    cloud.set({"min_feedback": 50}, architecture="central")
     for _ in range(2):
-        cloud.tick(timedelta(minutes=5), deployed, time=time)
-    assert (len(cloud.executions.known), cloud.schedules.attempts("toy")) == (1, [])
+        cloud.tick(DAY, central)
+        assert cloud.running()[1]["min_feedback"] == 50
+        cloud.end()
+        cloud.tick(services=central)
+    ended = [(one.outcome, one.why) for one in cloud.schedules.attempts("toy")]
+    assert ended == [("nothing_new", "the number of new accepted images is below 50")] * 2
 
 
 def test_a_repeated_problem_keeps_its_start_and_hides_no_newer_one(cloud):

@@ -59,7 +59,7 @@ export function askSchedule(
     placeholder: "the task's default",
   });
   // Times are stored in UTC, as in 2026-01-31T03:00:00.000+00:00.
-  const presentTime = before?.next_at?.slice(11, 16) ?? "";
+  const presentTime = before?.next_at.slice(11, 16) ?? "";
   const at = make("input", { type: "time", value: presentTime });
   const sites = make("input", { type: "text", autocapitalize: "off", spellcheck: false });
   sites.value = Array.isArray(input["sites"]) ? input["sites"].join(", ") : "";

@@ -60,7 +60,7 @@ export class ScheduleCards {
       return;
     }
     const focused = this.element.contains(document.activeElement) ? document.activeElement?.id : undefined;
-    const lacksOne = entries.every(({ schedule }) => nameOf(schedule) !== "retrain");
+    const lacksOne = entries.every(({ schedule }) => schedule.purpose !== "retrain");
     setSentence(this.#status, ""); // it describes an earlier state
     fill(this.element, lacksOne && this.#drawOffer(), ...entries.map((entry) => this.#draw(entry)), this.#status);
     document.getElementById(focused ?? "")?.focus({ preventScroll: true });
@@ -80,7 +80,7 @@ export class ScheduleCards {
     table.show(attempts);
     const tool = (text: string, id: string, work: () => Promise<void>) =>
       Object.assign(this.screen.button(text, work, { label: `${text}: ${title.toLowerCase()}` }), { id });
-    const name = nameOf(schedule);
+    const name = schedule.purpose;
     const about = schedule.is_paused ? paragraph(explainPause(schedule), "warning") : hint(describeAttempts(schedule));
     return card(
       title,
@@ -108,7 +108,7 @@ export class ScheduleCards {
   }
 
   async #togglePause(schedule: TaskSchedule): Promise<void> {
-    const name = nameOf(schedule);
+    const name = schedule.purpose;
     const work = () => this.models.setPause(schedule, name, schedule.is_paused ? "resume" : "pause");
     const needsCare = schedule.is_paused && !schedule.is_paused_by_operator;
     const content = [paragraph(explainPause(schedule)), hint("If it was due meanwhile, it trains within a minute.")];
@@ -128,11 +128,6 @@ export class ScheduleCards {
 }
 
 const TITLES = { retrain: "Scheduled retraining", evaluate: "Scheduled evaluation" } as const;
-
-/** Return the name by which the API knows a schedule among those of its task. */
-function nameOf({ every_seconds: every, purpose }: TaskSchedule): string {
-  return every === null ? "deployed" : purpose;
-}
 
 function describeAttempts({ purpose, rollout }: TaskSchedule): string {
   if (purpose === "evaluate") {
@@ -157,10 +152,8 @@ export function explainPause({ pause_reason: reason, is_paused_by_operator: isWa
 export function listScheduleFigures({ schedule, month_dollars: spent, epsilon }: ScheduleEntry): readonly Figure[] {
   const { every_seconds: every, next_at: next, monthly_dollars: budget, total_epsilon: total, rollout } = schedule;
   const all: Figure[] = [
-    every === null || next === null
-      ? ["next", "as deployed", "by the setting retrain"]
-      : ["next", moment(next), `at intervals of ${formatDuration(every)}`],
-    ["this month", dollars(spent), budget === null ? "without a budget" : `of ${dollars(budget)}`],
+    ["next", moment(next), `at intervals of ${formatDuration(every)}`],
+    ["this month", dollars(spent), `of ${dollars(budget)}`],
   ];
   if (schedule.is_paused) {
     all[0] = ["next", "paused", "until it is resumed"];
