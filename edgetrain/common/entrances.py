@@ -1,20 +1,16 @@
 """Track whether Edgetrain was entered through a command or from a Python program.
 
-Messages are written for the command line, and advise options such as `--test-share`. For a Python program they are
-reworded to name keywords such as `test_share=` (`edgetrain.sdk.wording`). Commands call the Python API, too, so the API
-has to know when to leave the words as they are.
+For a Python program, messages name keywords such as `test_share=` (`text/option_words.py`). Commands call the Python
+API, too, so the API has to know when to name options such as `--test-share`.
 
 `cli/application.py` runs each command within `enter_command`, and `sdk/wording/boundary.py` asks `is_command_running`.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Final
 
-#: While a program's call of the Python API is running: the function that rewords a message for it. Otherwise None.
-#: `sdk/wording/boundary.py` sets it, and `reporter.py` applies it to notes.
-REWORDING: Final = ContextVar[Callable[[str], str] | None]("rewording", default=None)
 #: A counter of the running commands: only the list's length matters. It is not a context variable, because the threads
 #: that a command starts have to see it, too.
 _COMMANDS: Final[list[None]] = []

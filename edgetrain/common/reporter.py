@@ -10,8 +10,8 @@ from contextlib import AbstractContextManager, contextmanager
 from functools import wraps
 from typing import TYPE_CHECKING, Final, Protocol
 
-from edgetrain.common.entrances import REWORDING
 from edgetrain.common.phases import on_standard_error
+from edgetrain.common.text.addresses import with_addresses
 from edgetrain.common.text.brevity import Detail
 from edgetrain.common.text.printable import printable
 
@@ -84,32 +84,25 @@ def note_verdict(reporter: Reporter, verdict: "Verdict | None", *, is_promoted: 
         reporter.note(sentence)
 
 
-class _Reworded:
-    """Passes notes to another reporter, reworded for Python: with keywords in place of the command line's options.
-
-    The rewording belongs to the API's call that is running (`edgetrain.common.entrances`). A background thread is in no
-    call, so it uses that of the call which has created the reporter.
-    """
+class _WithAddresses:
+    """Passes notes to another reporter, with the addresses of objects in S3 in place of the paths of their copies."""
 
     def __init__(self, reporter: Reporter) -> None:
-        first = REWORDING.get()
-
         # `wraps` copies the attribute that `on_standard_error` sets, which lets a build draw its progress there.
         @wraps(reporter.note)
         def note(text: str, /) -> None:
-            reword = REWORDING.get() or first
-            reporter.note(text if reword is None else reword(text))
+            reporter.note(with_addresses(text))
 
         self.note = note
         self._reporter = reporter
 
     def counting(self, title: str) -> AbstractContextManager[Counter]:
-        """Show the other reporter's progress bar. Its title is not reworded."""
+        """Show the other reporter's progress bar."""
         return self._reporter.counting(title)
 
 
 def choose_reporter(progress: bool | Reporter) -> Reporter:
     """Return the reporter for the argument `progress`."""
     if isinstance(progress, bool):
-        return _Reworded(Bars()) if progress else SILENT
-    return _Reworded(progress)
+        return _WithAddresses(Bars()) if progress else SILENT
+    return _WithAddresses(progress)

@@ -83,7 +83,7 @@ def check_pairs(options: OptionFields) -> None:
     given = options.given()
     for one, other in EXCLUSIVE_PAIRS:
         if one in given and other in given:
-            raise UsageError(f"{flag(one)} and {flag(other)} cannot be combined: expected only one of them")
+            raise UsageError(f"{option(one)} and {option(other)} cannot be combined: expected only one of them")
 
 
 def check_kind_options(options: OptionFields, kind: "InputKind", format_name: str, task: "Task | None" = None) -> None:
@@ -109,11 +109,11 @@ def check_kind_options(options: OptionFields, kind: "InputKind", format_name: st
             other_format = other_kind.get_format(format_name)
             # `chosen_by` lists the options that select a kind, as `--window` selects logs.
             if other_kind.chosen_by and name in other_format.options:
-                purpose = f"{flag(name)} is for {other_format.contents}"
+                purpose = f"{option(name)} is for {other_format.contents}"
                 if task is None:
                     raise UsageError(f"{purpose}: expected {' or '.join(map(flag, other_kind.chosen_by))}, too")
                 raise UsageError(f"{purpose}, which task {task.name} does not take. {advise_generating(task)}")
-        raise UsageError(f"{flag(name)} has no effect on {file_format.contents}: leave it out")
+        raise UsageError(f"{option(name)} has no effect on {file_format.contents}: leave it out")
     check_one_label(kind, list_texts(options.label_column), options.learn)
 
 
@@ -127,4 +127,6 @@ def check_one_label(kind: "InputKind", label_columns: Sequence[str], learn: str 
             f"columns: expected one for {kind.noun}, and a task for each"
         )
     if learn == "tags":
-        raise UsageError(f"--learn tags is only for rows of a table: expected classes or numbers for {kind.noun}")
+        raise UsageError(
+            f"{option('learn', 'tags')} is only for rows of a table: expected classes or numbers for {kind.noun}"
+        )

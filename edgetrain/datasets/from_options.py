@@ -27,6 +27,7 @@ from edgetrain.common.reporter import Reporter
 from edgetrain.common.text.answers import answers_among
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_groups import INPUT_OPTIONS
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.datasets.formats import check_kind_options, find_format
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut, own_test_set
@@ -76,7 +77,7 @@ def choose_source(
         if {*classes} != {*task.labels}:
             raise refuse_option_of_new_task(
                 task,
-                f"--classes is {listed(classes)}, but task {task.name} has {listed(task.labels)}: "
+                f"{option('classes')} is {listed(classes)}, but task {task.name} has {listed(task.labels)}: "
                 "expected the same, or none",
             )
         # The task's order holds, because `tasks update` appends new classes, wherever the user lists them.
@@ -139,11 +140,14 @@ def open_named_data(
         if wants_survival(options, task) and (path.is_file() or path in list_tables(path, names_clients=True)):
             options = replace(options, clients=1)
         elif path.is_file():
-            raise UsageError(f"--csv {path} is one file: expected --client-column NAME or --clients N, too")
+            raise UsageError(
+                f"{option('csv', path)} is one file: "
+                f"expected {option('client_column', 'NAME')} or {option('clients', 'N')}, too"
+            )
         elif path.is_dir() and path in list_tables(path, names_clients=True):
             raise UsageError(
-                f"--csv {path} is one table, whose parts are no clients: "
-                "expected --client-column NAME or --clients N, too"
+                f"{option('csv', path)} is one table, whose parts are no clients: "
+                f"expected {option('client_column', 'NAME')} or {option('clients', 'N')}, too"
             )
     if frames:
         frames = {client: _expose_times(frame, options, task) for client, frame in frames.items()}
@@ -236,8 +240,8 @@ def _find_path(options: OptionFields) -> tuple[str, Path]:
     # valid path for error messages. A format without that text can only be a folder.
     name = found.name if options.files is None else "files"
     if found.expected is None:
-        return found.name, require_folder(flag(name), getattr(options, name))
-    return found.name, _require_path(flag(name), getattr(options, name), found.expected)
+        return found.name, require_folder(option(name), getattr(options, name))
+    return found.name, _require_path(option(name), getattr(options, name), found.expected)
 
 
 def find_public_files(options: OptionFields) -> "PublicFiles | None":
@@ -284,10 +288,11 @@ def _add_public_test(task: Task, source: ClientSource, options: OptionFields) ->
         return source
     clients = options.path("csv") or options.path("npz")
     if not (file.is_file() or (isinstance(source, TableSource) and file.is_dir() and file in list_tables(file))):
-        raise UsageError(f"--public-test {file}: expected a file")
+        raise UsageError(f"{option('public_test', file)}: expected a file")
     if clients is not None and file.resolve().is_relative_to(clients.resolve()):
         raise UsageError(
-            f"--public-test {file} is among the clients' data: expected a file elsewhere, which belongs to no client"
+            f"{option('public_test', file)} is among the clients' data: "
+            "expected a file elsewhere, which belongs to no client"
         )
     if isinstance(source, TableSource):
         return source.add_test_table(source.read(file))
@@ -424,8 +429,11 @@ def _find_coco_images(path: Path, options: OptionFields) -> Path | None:
         if not is_meant_as_coco and (other := other_format(path, COCO)):
             raise DataFileInvalid(other)
         if options.images is None:
-            raise UsageError("--coco FILE also requires --images with the folder of the images; --coco DIR finds both")
-    return None if options.images is None else require_folder("--images", options.images)
+            raise UsageError(
+                f"{option('coco', 'FILE')} also requires {option('images')} with the folder of the images; "
+                f"{option('coco', 'DIR')} finds both"
+            )
+    return None if options.images is None else require_folder(option("images"), options.images)
 
 
 def _open_public_boxes(options: OptionFields, reporter: Reporter, classes: tuple[str, ...]) -> "AnnotatedFolder":
@@ -441,7 +449,10 @@ def _open_public_boxes(options: OptionFields, reporter: Reporter, classes: tuple
     # `choose_source` has dealt with `PublicFiles` already, so only a data set with boxes is left.
     dataset = cast("PublicDataset", public_dataset(options.dataset or ""))
     if options.alpha is not None:
-        raise UsageError(f"--alpha cannot be combined with --dataset {dataset.name}, whose images are divided evenly")
+        raise UsageError(
+            f"{option('alpha')} cannot be combined with {option('dataset', dataset.name)}, "
+            "whose images are divided evenly"
+        )
     reporter.note(format_credit(dataset))
     copy = users_copy(dataset)
     folder = open_folder(copy or fetch_folder(dataset, reporter.counting), FolderOptions(clients=options.clients))

@@ -16,6 +16,7 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import merge_spellings, plain
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.contracts.learners import Trees
@@ -218,7 +219,7 @@ class _NewColumns:
 
     def add(self, table: Table, labels: Collection[int], client_column: str | None, persons: Persons) -> None:
         """Survey the new columns of one more table, whose labels are in the columns at `labels`."""
-        owner = None if client_column is None else table.place(client_column, "one for --client-column")
+        owner = None if client_column is None else table.place(client_column, f"one for {option('client_column')}")
         # The second result of `distinct` numbers each row's client.
         clients = None if owner is None else distinct(table.columns[owner])[1]
         for at, name in enumerate(table.names):

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from edgetrain.common.options import flag
 from edgetrain.common.reporter import SILENT, Reporter
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.datasets.formats import check_pairs, list_combinable, list_named_sources
 from edgetrain.datasets.option_fields import DATA_OPTIONS, OptionFields
@@ -65,7 +66,7 @@ class DataOptions(OptionFields):
             return detect_format(self, lambda: None).source()
         elif named:
             source = named[0]
-            described = flag(source)
+            described = option(source)
         else:
             source = None
             described = "the data that comes with the task"
@@ -73,10 +74,10 @@ class DataOptions(OptionFields):
         allowed = {source, "files", *list_combinable(source)}
         for name in self.given():
             if name not in allowed:
-                raise UsageError(f"{flag(name)} cannot be combined with {described}")
+                raise UsageError(f"{option(name)} cannot be combined with {described}")
         check_pairs(self)
         if source == "csv" and self.alpha is not None and self.clients is None:
-            raise UsageError("--alpha is for tables that are divided: expected --clients, too")
+            raise UsageError(f"{option('alpha')} is for tables that are divided: expected {option('clients')}, too")
         return source
 
     def data(self, task: "Task", seed: int, reporter: Reporter = SILENT) -> "Split | ClientSource":
@@ -133,7 +134,7 @@ def detect_format(options: DataOptions, task: Callable[[], "Task | None"]) -> Da
     if options.files is None or isinstance(options, DetectedOptions):
         return options
     if others := list_named_sources(options):
-        raise UsageError(f"{flag(others[0])} cannot be combined with --data: expected only one of them")
+        raise UsageError(f"{option(others[0])} cannot be combined with {option('data')}: expected only one of them")
     from edgetrain.datasets.opening import open_folder
 
     path = from_home(options.files)

@@ -18,6 +18,7 @@ import math
 from dataclasses import dataclass, replace
 from typing import Final
 
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import DpSgd, FedSgd, TaskOrigin
 from edgetrain.contracts.learners import Trees
 from edgetrain.datasets.tables.class_counts import (
@@ -413,11 +414,11 @@ def explain_settings(survey: TableSurvey, *, can_learn: bool, can_keep: bool) ->
     elif survey.event is not None:
         content = "It contains the time to the event, or to the last contact of a censored row"
     elif can_learn and all(map(is_number, survey.classes)):  # also if there are none
-        content += f" (use --learn {other} to change it)"
+        content += f" (use {option('learn', other)} to change it)"
     elif can_learn and any(len(split_tags(name)) > 1 for name in survey.classes):
-        content += " (use --learn tags if a cell lists several labels)"
+        content += f" (use {option('learn', 'tags')} if a cell lists several labels)"
     if survey.why_column:
-        label += f" ({survey.why_column}; use --label-column to change it)"
+        label += f" ({survey.why_column}; use {option('label_column')} to change it)"
     reasons = [f"{label}.", f"{content}."]
     if has_rare_classes(survey.counts):
         rule = "a rare class is predicted once its probability reaches about its share"

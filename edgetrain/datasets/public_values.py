@@ -8,8 +8,9 @@ import csv
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from edgetrain.common.options import flag, list_texts
+from edgetrain.common.options import list_texts
 from edgetrain.common.text.names import plain
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.values import number_of
 from edgetrain.datasets.option_fields import OptionFields
 from edgetrain.datasets.tables.public_columns import Bounds, PublicValues
@@ -23,7 +24,7 @@ def parse_classes(options: OptionFields) -> tuple[str, ...]:
     Raises:
         UsageError: a name is empty, or is there twice.
     """
-    return () if options.classes is None else parse_names("--classes", options.classes)
+    return () if options.classes is None else parse_names(option("classes"), options.classes)
 
 
 def list_text_columns(options: OptionFields) -> tuple[str, ...]:
@@ -33,11 +34,13 @@ def list_text_columns(options: OptionFields) -> tuple[str, ...]:
         UsageError: a name is empty or there twice, or another option gives its column another role.
     """
     given = list_texts(options.text_column)
-    names = parse_names("--text-column", given) if given else ()
+    names = parse_names(option("text_column"), given) if given else ()
     for role in ("label_column", "client_column", "ignore_column", "keep_column"):
         for name in names:
             if plain(name) in map(plain, list_texts(getattr(options, role))):
-                raise UsageError(f"--text-column and {flag(role)} both name {name}: expected only one of them")
+                raise UsageError(
+                    f"{option('text_column')} and {option(role)} both name {name}: expected only one of them"
+                )
     return names
 
 
@@ -52,7 +55,8 @@ def parse_public_values(options: OptionFields) -> PublicValues | None:
     epsilon = options.statistics_epsilon
     if epsilon is not None and (options.bounds is None or number_of(epsilon) is None or epsilon < 0):
         raise UsageError(
-            f"--statistics-epsilon is {epsilon!r}: expected 0 or more, and --bounds for the columns of numbers"
+            f"{option('statistics_epsilon')} is {epsilon!r}: "
+            f"expected 0 or more, and {option('bounds')} for the columns of numbers"
         )
     texts = list_text_columns(options)
     # Text columns need no public values of their own, so with the classes they describe a whole task.
@@ -60,14 +64,17 @@ def parse_public_values(options: OptionFields) -> PublicValues | None:
     if options.bounds is None and options.categories is None and not has_text_task:
         return None
     bounds = [
-        (name, _parse_bounds(name, given)) for name, given in _split_by_column("--bounds", options.bounds, "age=18:90")
+        (name, _parse_bounds(name, given))
+        for name, given in _split_by_column(option("bounds"), options.bounds, "age=18:90")
     ]
     categories = [
-        (name, parse_names(f"--categories {name}", given))
-        for name, given in _split_by_column("--categories", options.categories, "size=S,M,L")
+        (name, parse_names(option("categories", name), given))
+        for name, given in _split_by_column(option("categories"), options.categories, "size=S,M,L")
     ]
     parse_names(  # only to refuse a column that is described twice
-        "--text-column, --bounds and --categories" if texts else "--bounds and --categories",
+        f"{option('text_column')}, {option('bounds')} and {option('categories')}"
+        if texts
+        else f"{option('bounds')} and {option('categories')}",
         [*(name for name, _ in (*bounds, *categories)), *texts],
     )
     return PublicValues(dict(bounds), dict(categories), parse_classes(options), epsilon, texts)
@@ -98,7 +105,8 @@ def _parse_bounds(name: str, given: Any) -> Bounds:
         case [float(low), float(high)] if low < high:
             return Bounds(low, high, unit)
     raise UsageError(
-        f"--bounds {name} is {given!r}: expected a lower and a higher number without separators, as in {name}=0:1500.5"
+        f"{option('bounds', name)} is {given!r}: "
+        f"expected a lower and a higher number without separators, as in {name}=0:1500.5"
     )
 
 

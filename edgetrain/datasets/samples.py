@@ -15,6 +15,7 @@ from typing import Final
 from edgetrain import limits
 from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed, merge_spellings
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import TaskOrigin
 from edgetrain.datasets.class_layout import ClassFiles, Sorted, find_layout
 from edgetrain.datasets.opening import Folder
@@ -36,7 +37,7 @@ def choose_min_group(origin: TaskOrigin) -> int:
 
 def refuse_small_sample(names: str, *remedies: str) -> UsageError:
     """Return the error for a sample in which too few people have the numbers by which a network scales `names`."""
-    options = ", or ".join([*remedies, "--public if the sample is public or made up"])
+    options = ", or ".join([*remedies, f"{option('public')} if the sample is public or made up"])
     return UsageError(
         f"the model needs the scale of {names}, which the sample shows for fewer than {limits.MIN_GROUP} people, "
         f"and the task goes to all devices and sites: expected a larger sample, or {options}"
@@ -51,21 +52,23 @@ def choose_classes(found: Sequence[str], given: Sequence[str]) -> tuple[str, ...
     """
     known = Classes(given)
     if given and (others := [name for name in found if known.number_of(name) is None]):
-        raise UsageError(f"--classes lacks {listed(others)}, which the sample has: expected the names of all classes")
+        raise UsageError(
+            f"{option('classes')} lacks {listed(others)}, which the sample has: expected the names of all classes"
+        )
     classes = tuple(given or found)
     if len(classes) <= 1:
         shown = f"only the class {classes[0]}" if classes else "no class"
-        raise UsageError(f"the sample has {shown}: expected at least two, or --classes with the names of all")
+        raise UsageError(f"the sample has {shown}: expected at least two, or {option('classes')} with the names of all")
     return classes
 
 
 def explain_classes(classes: Sequence[str], given: Sequence[str]) -> str:
     """Return a sentence on where a task's classes come from, and on those that a sample may lack."""
     if given:
-        return f"The classes are those of --classes ({listed(classes)})."
+        return f"The classes are those of {option('classes')} ({listed(classes)})."
     return (
-        f"It takes the sample's {len(classes)} classes ({listed(classes)}). Examples of other classes will be skipped: "
-        "if there are more, name all with --classes."
+        f"It takes the sample's {len(classes)} classes ({listed(classes)}). "
+        f"Examples of other classes will be skipped: if there are more, name all with {option('classes')}."
     )
 
 
@@ -82,7 +85,7 @@ def check_whole_labels(name: str, counts: Counter[str]) -> None:
         return
     raise UsageError(
         f"{name} has whole numbers ({listed([*counts])}), and the sample is too small to show whether there are "
-        "others: expected --classes with all of them, or --learn numbers"
+        f"others: expected {option('classes')} with all of them, or {option('learn', 'numbers')}"
     )
 
 

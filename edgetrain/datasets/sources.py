@@ -29,6 +29,7 @@ import numpy.typing as npt
 
 from edgetrain.common.array_types import Rows as Rows
 from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import DataIndex
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, KnownSides
 from edgetrain.datasets.holdout.whole_clients import ClientChoice, without_owners
@@ -200,7 +201,8 @@ class ClientSource(ABC):
         for part in self:
             if self.test_clients and part.held_out:
                 raise UsageError(
-                    "--test-clients cannot be used with data whose own splits define the test set: leave it out"
+                    f"{option('test_clients')} cannot be used with data whose own splits define the test set: "
+                    "leave it out"
                 )
             yield replace(part, held_out=True) if part.client in self.test_clients else part
         # These notes are added last, because a reader replaces `notes` while it yields its parts.

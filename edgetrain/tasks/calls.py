@@ -16,6 +16,7 @@ from typing import Any, Final
 import numpy as np
 from pydantic import ValidationError
 
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.source_lines import line_of
 from edgetrain.common.text.validation_errors import sentence_of, short
 from edgetrain.contracts import ClientSettings, Contract, TensorSpec
@@ -62,7 +63,7 @@ def refuse_trainer(task: Task) -> None:
 def refuse_own_data(task: Task) -> None:
     """Raise `UsageError` if the task reads its own data, and so cannot take examples from Edgetrain."""
     if task.reads_own_data:
-        remedy = "; or simulate its partitions with only --clients N" if task.counts_own_data else ""
+        remedy = f"; or simulate its partitions with only {option('clients', 'N')}" if task.counts_own_data else ""
         raise UsageError(without_arrays(task.name, "it takes no imported data, tables or arrays") + remedy)
 
 

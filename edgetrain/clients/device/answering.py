@@ -28,7 +28,7 @@ from edgetrain.clients.device.models import Running
 from edgetrain.clients.device.recordings import find_follower
 from edgetrain.clients.device.refusals import Refusal, classify_unanswered, classify_unread
 from edgetrain.common.recent import remember_recent
-from edgetrain.common.text.option_words import as_flag
+from edgetrain.common.text.option_words import get_words
 from edgetrain.common.text.printable import shortened
 from edgetrain.errors import InputInvalid, ModelDiverged, PictureInvalid
 from edgetrain.federated.fleet.health import describe_cause
@@ -232,9 +232,8 @@ class Answerer:
         personal_answers = None
         if seen.version == running.version:  # otherwise another version has just replaced it
             inputs = [part.image] if isinstance(part, InputImage) else part.inputs
-            # `as_flag` makes messages name options as they are typed in a command.
             personal_answers = personal.answer(
-                running.release, lambda predictor: predictor.predict(inputs, words=as_flag)
+                running.release, lambda predictor: predictor.predict(inputs, words=get_words())
             )
         return (
             (seen.answers, {"model": "shared"})

@@ -16,6 +16,7 @@ from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.http import Http
 from edgetrain.clients.device.identity import IDENTITY_FILE, Identity, check_api_url, device_key, write_identity
 from edgetrain.common.p256 import PrivateKey, read_public
+from edgetrain.common.text.option_words import option
 from edgetrain.errors import ApiRefused, UsageError
 from edgetrain.federated.fleet.codes import is_publisher, secret_of
 
@@ -34,8 +35,8 @@ def join(folder: Path, api: str, code: str, http: Http, disk: Disk) -> Identity:
     secret_of(code)  # raises for a malformed code, before a key is created
     if (folder / IDENTITY_FILE).exists():
         raise UsageError(
-            f"{folder} already belongs to an enrolled device: choose another --folder, "
-            "or delete this one to start again"
+            f"{folder} already belongs to an enrolled device: "
+            f"choose another {option('folder')}, or delete this one to start again"
         )
     identity = enrol_key(http, address, code, device_key(folder, disk))
     write_identity(folder, identity, disk)

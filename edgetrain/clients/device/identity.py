@@ -19,6 +19,7 @@ from pydantic import ValidationError
 from edgetrain.clients.device.disk import Disk, replace_file
 from edgetrain.clients.device.home import IDENTITY_FILE as IDENTITY_FILE
 from edgetrain.common.p256 import PrivateKey, PublicKey, new_key, private_pem, read_private, read_public
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import Enrolment
 from edgetrain.contracts.base import optional
 from edgetrain.errors import DeviceNotEnrolled, KeyInvalid, UsageError
@@ -84,7 +85,7 @@ def device_key(folder: Path, disk: Disk) -> PrivateKey:
             folder.mkdir(parents=True, exist_ok=True, mode=0o700)
         except OSError as error:
             raise UsageError(
-                f"{folder} is not writable ({error.strerror}): choose another folder with --folder"
+                f"{folder} is not writable ({error.strerror}): choose another folder with {option('folder')}"
             ) from error
         # With this mask, the file is private from its creation, also under the temporary name that it has at first.
         before = os.umask(0o077)

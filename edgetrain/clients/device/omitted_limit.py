@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.clients.device.ledger import has_spent
+from edgetrain.common.text.option_words import option
 from edgetrain.errors import UsageError
 from edgetrain.ids import is_id
 
@@ -34,7 +35,7 @@ def lift_limit(folder: Path, task: str) -> None:
         UsageError: the task's name is invalid, or the device has never trained within a limit.
     """
     if not is_id(task):
-        raise UsageError(f"--without-limit is {task!r}: expected the name of a task")
+        raise UsageError(f"{option('without_limit')} is {task!r}: expected the name of a task")
     if not has_spent(folder):
         raise UsageError(f"{folder} has no device that has trained within a privacy limit, so there is none to lift")
     mark = _locate_mark(folder, task)

@@ -19,6 +19,7 @@ from edgetrain.clients.device.data import DataFolder
 from edgetrain.clients.device.trained_examples import parse_time
 from edgetrain.clients.shared.kept_sides import KeptSides
 from edgetrain.common.array_types import Array
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import FileEntry, Manifest, TaskSpec
 from edgetrain.contracts.personal_choice import find_personal_obstacle
 from edgetrain.models.inference.predictor import Predictor
@@ -44,7 +45,8 @@ def find_obstacle(predictor: Predictor) -> str | None:
     # Only a detector has no `spec`.
     if predictor.spec is None:
         return (
-            f"task {predictor.interface.task} is a detector, which cannot have a personal model: leave out --personal"
+            f"task {predictor.interface.task} is a detector, which cannot have a personal model: "
+            f"leave out {option('personal')}"
         )
     return find_personal_obstacle(predictor.spec)
 

@@ -8,6 +8,7 @@ from a policy file or from options: `terms.policy` is the whole policy, and `ter
 from edgetrain.clients.device.terms import Terms
 from edgetrain.clients.shared import layout
 from edgetrain.clients.shared.audit import AuditLog
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import AuditRecord, TaskPolicy
 from edgetrain.contracts.drift import CountsPart
 from edgetrain.errors import UsageError
@@ -30,11 +31,12 @@ class Sharing:
             )
         if terms.policy.max_epsilon is not None:
             raise UsageError(
-                "--share-counts sends counts without noise, which --max-epsilon does not cover: leave one out"
+                f"{option('share_counts')} sends counts without noise, which --max-epsilon does not cover: "
+                "leave one out"
             )
         if terms.no_metrics:
             raise UsageError(
-                "--share-counts sends counts of a model's answers, which --no-metrics forbids: leave one out"
+                f"{option('share_counts')} sends counts of a model's answers, which --no-metrics forbids: leave one out"
             )
         self.terms = terms
         # The id of the last part that was written to the audit log.

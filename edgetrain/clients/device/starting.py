@@ -51,6 +51,7 @@ from edgetrain.clients.device.watching import Watcher
 from edgetrain.common.cores import check_cores, cores_in_words, usable_cores
 from edgetrain.common.p256 import PrivateKey
 from edgetrain.common.text.addresses import find_address
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import SiteData
 from edgetrain.errors import DeviceBusy, UsageError
 from edgetrain.migrations.folders.devices import migrate_device
@@ -104,7 +105,10 @@ def open_device(
             require_outside_training(keep.folder, folder / "training")
             keeper = _keeper(keep, task_folder, locks, say)
         if sharing is not None and has_spent(folder):
-            say("this device has trained within a privacy limit, which does not cover what --share-counts sends")
+            say(
+                "this device has trained within a privacy limit, "
+                f"which does not cover what {option('share_counts')} sends"
+            )
         watcher = Watcher(task_folder, disk, say, sharing=sharing, day_seconds=day_seconds)
         locks.callback(watcher.store)
         skip_greeting()  # keeps the message that LiteRT prints with its first model from the user
@@ -163,7 +167,9 @@ def choose_personal_options(
     check_cores(cores)
     found: tuple[Path, SiteData] | None
     if training is not None and examples is not None:
-        raise UsageError("this device makes its personal model from the folder that it trains on: leave out --examples")
+        raise UsageError(
+            f"this device makes its personal model from the folder that it trains on: leave out {option('examples')}"
+        )
     if training is not None:
         data, terms = training
         found = data, terms.rules.read
@@ -172,13 +178,15 @@ def choose_personal_options(
         found = examples, SiteData()
     elif (found := read_claimed_data(folder / "training" / task)) is None:
         raise UsageError(
-            "--personal needs labelled examples: give their folder with --examples, "
-            "or with --train to take part in runs, too"
+            f"{option('personal')} needs labelled examples: "
+            f"give their folder with {option('examples')}, or with {option('train')} to take part in runs, too"
         )
     path, settings = found
     if not path.exists():
         if (address := find_address(path)) is not None:
-            raise UsageError(f"this device last trained on {address}, of which it keeps no copy: give it as --examples")
+            raise UsageError(
+                f"this device last trained on {address}, of which it keeps no copy: give it as {option('examples')}"
+            )
         raise UsageError(f"{path} does not exist: expected the folder for your examples, which may still be empty")
     return PersonalOptions(path.absolute(), settings, only_when, cores, every or limits.DEVICE_POLL_SECONDS)
 
@@ -192,7 +200,7 @@ def create_personaliser(
         UsageError: its task cannot have any, or the examples include a folder of `--keep`.
     """
     if device.personal is None or not isinstance(device.models, Models):
-        raise UsageError("--personal continues the version that is rolled out: leave out --model")
+        raise UsageError(f"{option('personal')} continues the version that is rolled out: leave out --model")
     device.check_personal()
     require_corrected(options.data)
     return Personaliser(

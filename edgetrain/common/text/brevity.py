@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from typing import Final
 
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.printable import shortened
 
 #: The most lines of one list of notes, and also the most notes of one kind in a line.
@@ -42,7 +43,7 @@ def condense(notes: Iterable[str], prefix: str = "") -> list[str]:
 def _summarise(notes: list[str]) -> str:
     shown = [*map(shortened, notes[:MAX_NOTES])]
     if more := len(notes) - len(shown):
-        shown.append(f"--verbose lists {more:,} more.")
+        shown.append(f"{option('verbose')} lists {more:,} more.")
     return _join(shown)
 
 

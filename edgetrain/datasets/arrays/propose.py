@@ -17,6 +17,7 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.answers import in_order
 from edgetrain.common.text.names import merge_spellings
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import SAMPLE_WEIGHT, DpSgd
 from edgetrain.datasets.from_options import parse_learned
 from edgetrain.datasets.kinds import Proposal, TaskRequest
@@ -56,9 +57,11 @@ def propose_task(request: TaskRequest) -> Proposal:
         UsageError: there is no sample, it is too small, or its examples do not have one class or one number each.
     """
     if request.folder is None or request.sample is None:
-        raise UsageError("a task for arrays needs --sample with an .npz file")
+        raise UsageError(f"a task for arrays needs {option('sample')} with an .npz file")
     if request.model is not None:
-        raise UsageError(f"--model is {request.model!r}, but arrays get a small network: expected no --model")
+        raise UsageError(
+            f"{option('model')} is {request.model!r}, but arrays get a small network: expected no {option('model')}"
+        )
     arrays = request.folder.arrays
     arrays.load()  # it checks all files
     files = {str(path): file for path in arrays.names if len((file := arrays.read(path))["y"])}
@@ -91,7 +94,8 @@ def _find_classes(y: Array, request: TaskRequest) -> tuple[str, ...]:
     if parse_learned(request.options.learn) == "numbers":
         if has_names or request.classes:
             raise UsageError(
-                "--learn numbers is given with the names of classes: expected numbers in y, and no --classes"
+                f"{option('learn', 'numbers')} is given with the names of classes: "
+                f"expected numbers in y, and no {option('classes')}"
             )
         return ()
     if has_names:
@@ -99,7 +103,9 @@ def _find_classes(y: Array, request: TaskRequest) -> tuple[str, ...]:
     user_wants_classes = bool(request.classes or request.options.learn)
     if (y % 1).any() or y.min() < 0:
         if user_wants_classes:
-            raise DataFileInvalid("y has fractions or negative numbers: expected classes from 0, or --learn numbers")
+            raise DataFileInvalid(
+                f"y has fractions or negative numbers: expected classes from 0, or {option('learn', 'numbers')}"
+            )
         return ()
     counts = Counter(str(int(label)) for label in np.sort(y))
     if not user_wants_classes:
@@ -107,8 +113,8 @@ def _find_classes(y: Array, request: TaskRequest) -> tuple[str, ...]:
     # The labels are positions, so the largest one needs that many names before it. A sample may lack a class.
     if int(y.max()) >= len(request.classes or counts):
         raise UsageError(
-            f"y goes up to {int(y.max())}, and classes count from 0: expected --classes with all their names, "
-            "or --learn numbers"
+            f"y goes up to {int(y.max())}, and classes count from 0: "
+            f"expected {option('classes')} with all their names, or {option('learn', 'numbers')}"
         )
     return choose_classes((), request.classes or [*counts])
 

@@ -18,6 +18,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from edgetrain.common.text.names import listed, merge_spellings, plain
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import TaskOrigin
 from edgetrain.datasets.audio import survey
 from edgetrain.datasets.audio.source import FILES, count_samples
@@ -50,7 +51,9 @@ def propose_task(request: TaskRequest) -> Proposal:
     network = request.model or WHISPER.name
     networks = list_networks(Sound.kind)
     if network not in networks:
-        raise UsageError(f"--model is {network!r}: expected {' or '.join(networks)} for a new task from sound")
+        raise UsageError(
+            f"{option('model')} is {network!r}: expected {' or '.join(networks)} for a new task from sound"
+        )
     labels, files, reasons = _find_classes(request)
     background = find_background(labels)
     # Only the recordings of the other classes are measured, and not those of the background.
@@ -73,13 +76,16 @@ def propose_task(request: TaskRequest) -> Proposal:
             # The result is not needed. This fetches the pretrained weights now, so that a failure can name the remedy.
             BACKBONES[network].read_files(request.say)
         except HubUnavailable as error:
-            raise HubUnavailable(f"{error}. --model {SMALL} needs no download, but is less accurate") from error
+            raise HubUnavailable(
+                f"{error}. {option('model', SMALL)} needs no download, but is less accurate"
+            ) from error
     reasons += [
         f"A clip of up to {CLIP_WINDOWS * settings.window / RATE:g} s is one example of {settings.window / RATE:g} s. "
-        f"A longer recording gives one every {settings.hop / RATE:g} s (use --window and --hop to change that).",
+        f"A longer recording gives one every {settings.hop / RATE:g} s (use {option('window')} and {option('hop')} to "
+        "change that).",
         (
-            f"The model is {network}, {describe_network(network)} (use --model "
-            f"{' or '.join(sorted({*networks} - {network}))} to change it)."
+            f"The model is {network}, {describe_network(network)} (use "
+            f"{option('model', ' or '.join(sorted({*networks} - {network})))} to change it)."
         ),
         *_explain_silence(below_db, steady, background),
     ]
@@ -105,8 +111,10 @@ def _find_classes(request: TaskRequest) -> tuple[Sequence[str], dict[str, list[P
         return classes, _draw_training_files(files), reasons
     if request.classes or request.folder is None:
         if len(request.classes) <= 1:
-            raise UsageError("a task for sound needs at least two classes, as in --classes yes,no,background")
-        return request.classes, {}, [f"The classes are those of --classes ({listed(request.classes)})."]
+            raise UsageError(
+                f"a task for sound needs at least two classes, as in {option('classes', 'yes,no,background')}"
+            )
+        return request.classes, {}, [f"The classes are those of {option('classes')} ({listed(request.classes)})."]
     layout = find_layout(request.folder.path, FILES, request.options.clients, options=request.folder.options.labels)
     labels = merge_spellings(one.label for one in layout.files)
     if len(labels) == 1:

@@ -6,6 +6,7 @@ of rows, one for each object; that number is its *room*.
 
 from typing import Final
 
+from edgetrain.common.text.option_words import option
 from edgetrain.datasets.boxes.images import ImageSource
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.kinds import Proposal, TaskRequest
@@ -28,7 +29,9 @@ def propose_detector(request: TaskRequest, folder: Folder) -> Proposal:
         UsageError: there is no such model, or the annotations cannot be read.
     """
     if request.model not in (None, *BASES):
-        raise UsageError(f"--model is {request.model!r}: expected one of {', '.join(BASES)} for images with boxes")
+        raise UsageError(
+            f"{option('model')} is {request.model!r}: expected one of {', '.join(BASES)} for images with boxes"
+        )
     collection = folder.open_annotated(folder.format(), request.classes)
     # `fit` trains nothing: it adapts the built-in detection task to the sample, as an import would, and so shows which
     # model an import would choose. That model is then the first of `models()`. The sample counts as the data of one

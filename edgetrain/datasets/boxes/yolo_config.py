@@ -15,6 +15,7 @@ from typing import Any, Final
 
 from edgetrain.common.text.json_reading import MAX_NESTING
 from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.values import whole_of
 from edgetrain.datasets.boxes.formats import YOLO, find_formats, refusal
 from edgetrain.datasets.boxes.image_folder import Places
@@ -80,7 +81,7 @@ def find_config(folder: Path, files: Sequence[Path], texts: TextFiles, otherwise
         if len(configs) > 1:
             raise DataFileInvalid(
                 f"{folder} has several descriptions ({listed([str(file) for file in configs])}): "
-                "choose one with --yolo FILE"
+                f"choose one with {option('yolo', 'FILE')}"
             )
         config = read_config(configs[0], texts)
         # In an owner's folder, a list of classes that contradicts the description gets a remark, and is not used.

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Self
 
 from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.values import share_of
 from edgetrain.datasets.owners import client_id
 from edgetrain.errors import UsageError
@@ -45,8 +46,8 @@ class ClientChoice:
         # A percentage that arrives here is out of range, such as `100%`, and was not meant as a name.
         if not names or str(given).endswith("%"):
             raise UsageError(
-                f"--test-clients is {given!r}: expected a share above 0 and below 1, such as 0.2, or names, "
-                "such as 'north,south'"
+                f"{option('test_clients')} is {given!r}: "
+                "expected a share above 0 and below 1, such as 0.2, or names, such as 'north,south'"
             )
         return cls(tuple(names))
 
@@ -61,16 +62,20 @@ class ClientChoice:
         """
         if unknown := [name for name in self.names if client_id(name) not in clients]:
             raise UsageError(
-                f"--test-clients names {listed(unknown)}, but no such client has examples: expected some of "
-                f"{listed(sorted(clients))}, or a share such as 0.2"
+                f"{option('test_clients')} names {listed(unknown)}, but no such client has examples: "
+                f"expected some of {listed(sorted(clients))}, or a share such as 0.2"
             )
         drawn = [client for client in clients if self.draw(client) < self.share]
         # Names come first. If the share draws no client, the one with the lowest draw is taken, so that there is a
         # test set.
         chosen = frozenset([*map(client_id, self.names)] or drawn or sorted(clients, key=self.draw)[:1])
         if len(chosen) == len(clients):
-            fewer = "at least two clients" if len(clients) <= 1 else "fewer names, a smaller share or another --seed"
-            raise UsageError(f"--test-clients leaves no client for training: expected {fewer}")
+            fewer = (
+                "at least two clients"
+                if len(clients) <= 1
+                else f"fewer names, a smaller share or another {option('seed')}"
+            )
+            raise UsageError(f"{option('test_clients')} leaves no client for training: expected {fewer}")
         return chosen
 
     def draw(self, client: str) -> float:
@@ -82,6 +87,6 @@ class ClientChoice:
 def without_owners() -> UsageError:
     """Return the error for `--test-clients` if the data have no real clients, but were divided at random."""
     return UsageError(
-        "--test-clients needs real clients, but these examples are divided at random: "
-        "expected a file or a folder for each client, or --client-column; otherwise use --test-share"
+        f"{option('test_clients')} needs real clients, but these examples are divided at random: expected a file or a "
+        f"folder for each client, or {option('client_column')}; otherwise use {option('test_share')}"
     )

@@ -17,6 +17,7 @@ from typing import Final
 
 from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed, merge_spellings
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import TaskOrigin
 from edgetrain.datasets.boxes.propose import propose_detector
 from edgetrain.datasets.class_layout import find_layout
@@ -116,7 +117,11 @@ def propose_from_folder(
     suitable, why = choose_network(survey)
     if classes:
         source, reasons = propose_from_classes(classes, model, say)
-        advice = [f"--model {SMALL} may suit them better, because {why}."] if suitable == SMALL and not model else []
+        advice = (
+            [f"{option('model', SMALL)} may suit them better, because {why}."]
+            if suitable == SMALL and not model
+            else []
+        )
         return source, [*reasons, *advice]
     labels = merge_spellings(image.label for image in layout.files)
     if len(labels) == 1:
@@ -143,12 +148,12 @@ def propose_from_classes(classes: tuple[str, ...], model: str | None, say: Say) 
     """
     _check_network(model)
     if len(classes) <= 1:
-        raise UsageError("a task for images needs at least two classes, as in --classes good,damaged")
+        raise UsageError(f"a task for images needs at least two classes, as in {option('classes', 'good,damaged')}")
     network, reasons = _settle_network(
         # No image may be looked at, so the network for photographs is the default.
         model,
         EFFICIENTNET.name,
-        "a task with --classes takes nothing from the images",
+        f"a task with {option('classes')} takes nothing from the images",
         say,
     )
     source = _write_source(classes, TaskOrigin(kind="public"), USUAL_PIXELS, network, choose_pretrained_side(network))
@@ -159,7 +164,7 @@ def propose_from_classes(classes: tuple[str, ...], model: str | None, say: Say) 
             "It takes the features of only the last block, which suit private runs. Without noise, "
             f"it may be a little more accurate if you remove {LAST_BLOCK} and set learning_rate={FOUR_BLOCKS_RATE}."
         )
-    return source, [f"The classes are those of --classes ({listed(classes)}).", *reasons]
+    return source, [f"The classes are those of {option('classes')} ({listed(classes)}).", *reasons]
 
 
 def choose_network(survey: ImageSurvey) -> tuple[str, str]:
@@ -186,7 +191,9 @@ def _write_source(
 def _check_network(model: str | None) -> None:
     # `MODEL` is the name that a task's model has by default. `_settle_network` treats it as no choice.
     if model not in (None, MODEL, *NETWORKS):
-        raise UsageError(f"--model is {model!r}: expected one of {', '.join(NETWORKS)} for a new task from images")
+        raise UsageError(
+            f"{option('model')} is {model!r}: expected one of {', '.join(NETWORKS)} for a new task from images"
+        )
 
 
 def _settle_network(model: str | None, suitable: str, why: str, say: Say) -> tuple[str, list[str]]:
@@ -197,7 +204,7 @@ def _settle_network(model: str | None, suitable: str, why: str, say: Say) -> tup
     """
     if model in NETWORKS:
         _fetch_weights(model, say)
-        return model, [f"The model is {model}, {describe_network(model)}, as --model says."]
+        return model, [f"The model is {model}, {describe_network(model)}, as {option('model')} says."]
     *firsts, last = (name for name in NETWORKS if name != suitable)
     others = f"{', '.join(firsts)} or {last}"
     try:
@@ -213,7 +220,8 @@ def _settle_network(model: str | None, suitable: str, why: str, say: Say) -> tup
             reasons = [*reasons, f"{MOBILENET.name} is not available either: {missing}."]
         return network, [*reasons, f"For now the model is {network}, {describe_network(network)}. It is less accurate."]
     return suitable, [
-        f"The model is {suitable}, {describe_network(suitable)}, because {why} (use --model {others} to change it)."
+        f"The model is {suitable}, {describe_network(suitable)}, "
+        f"because {why} (use {option('model', others)} to change it)."
     ]
 
 

@@ -15,6 +15,7 @@ from typing import Final
 
 from edgetrain import limits
 from edgetrain.common.text.durations import DAY, WEEK, describe_duration
+from edgetrain.common.text.option_words import option
 from edgetrain.datasets.logs.survey import Clock
 from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
@@ -55,13 +56,13 @@ def count_window(given: object, calendar: Calendar) -> int:
         return length
     if calendar.unit:
         raise UsageError(
-            f"--window {given} has {length:,} steps of {calendar.describe(1)}: expected {fewest} to {most:,}"
+            f"{option('window', given)} has {length:,} steps of {calendar.describe(1)}: expected {fewest} to {most:,}"
         )
     rate = calendar.rate
     raise UsageError(
-        f"--window {given} has {length:,} samples at {rate:g} Hz: expected {fewest} to {most:,}, which is "
-        f"{describe_duration(fewest / rate, '')} to {describe_duration(most / rate, '')}, "
-        "or another --rate to resample to"
+        f"{option('window', given)} has {length:,} samples at {rate:g} Hz: "
+        f"expected {fewest} to {most:,}, which is {describe_duration(fewest / rate, '')} to "
+        f"{describe_duration(most / rate, '')}, or another {option('rate')} to resample to"
     )
 
 
@@ -69,7 +70,7 @@ def count_hop(given: object, calendar: Calendar) -> int:
     """Return the samples of `--hop`, or raise `UsageError`."""
     if not (hop := parse_length(given, "hop").count_samples(calendar)):
         step = calendar.describe(1) if calendar.unit else describe_duration(1 / calendar.rate, "")
-        raise UsageError(f"--hop is {given}: expected at least one sample, which is {step}")
+        raise UsageError(f"{option('hop')} is {given}: expected at least one sample, which is {step}")
     return hop
 
 
@@ -92,8 +93,9 @@ def fit_horizon(given: object, calendar: Calendar) -> tuple[int, Calendar]:
     if not (is_whole or is_rounded) or not 0 < ahead <= limits.MAX_WINDOW_SAMPLES:
         example = "1month" if calendar.unit == "months" and calendar.size == 1 else "1row"
         raise UsageError(
-            f"--ahead is {given}, and the logs have a row every {calendar.describe(1)}: expected 1 to "
-            f"{limits.MAX_WINDOW_SAMPLES:,} whole steps, such as --ahead {example}; or another --rate to resample to"
+            f"{option('ahead')} is {given}, and the logs have a row every {calendar.describe(1)}: "
+            f"expected 1 to {limits.MAX_WINDOW_SAMPLES:,} whole steps, such as {option('ahead', example)}; "
+            f"or another {option('rate')} to resample to"
         )
     # Steps of days or months, a rounded month, and steps of more than a week keep their rate.
     if calendar.unit or is_rounded or 1 / calendar.rate > WEEK:

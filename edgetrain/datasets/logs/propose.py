@@ -23,6 +23,7 @@ from edgetrain import limits
 from edgetrain.common.options import list_texts
 from edgetrain.common.text.durations import WEEK
 from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import TaskOrigin
 from edgetrain.datasets.from_options import parse_learned
@@ -141,8 +142,8 @@ def propose_task(request: TaskRequest) -> Proposal:
         reasons = [reasons[0], explain_label(survey, request.classes), *explain_columns(survey, channels)]
     reasons += [
         *others,
-        f"An example is a window of {settings.length} samples, and one starts every "
-        f"{settings.describe_samples(settings.hop)} (use --hop to change it).",
+        f"An example is a window of {settings.length} samples, "
+        f"and one starts every {settings.describe_samples(settings.hop)} (use {option('hop')} to change it).",
         f"The model is {model}, {DESCRIPTIONS[model]}.",
     ]
     if not survey.classes:
@@ -154,28 +155,36 @@ def _check_options(request: TaskRequest, model: str, public: PublicValues | None
     """Raise `UsageError` for options that are missing, or that contradict each other."""
     options = request.options
     if model not in DESCRIPTIONS:
-        raise UsageError(f"--model is {model!r}: expected {LINEAR} or {SMALL} for a new task from logs")
+        raise UsageError(f"{option('model')} is {model!r}: expected {LINEAR} or {SMALL} for a new task from logs")
     if options.window is None and options.ahead is None:
-        raise UsageError("a task for logs needs --window, such as --window 2.56s, or --ahead for a forecast")
+        raise UsageError(
+            f"a task for logs needs {option('window')}, such as {option('window', '2.56s')}, "
+            f"or {option('ahead')} for a forecast"
+        )
     not_for_forecasts = {
-        f"--model {model}": model != LINEAR,
-        "--learn classes": options.learn == "classes",
-        "--classes": request.classes or options.classes,
-        "--categories": options.categories,
-        "--labels-from": options.labels_from,
+        option("model", model): model != LINEAR,
+        option("learn", "classes"): options.learn == "classes",
+        option("classes"): request.classes or options.classes,
+        option("categories"): options.categories,
+        option("labels_from"): options.labels_from,
     }
     for name, is_given in not_for_forecasts.items():
         if is_given and options.ahead is not None:
-            raise UsageError(f"{name} cannot be combined with --ahead, which solves a layer for numbers: leave it out")
+            raise UsageError(
+                f"{name} cannot be combined with {option('ahead')}, which solves a layer for numbers: leave it out"
+            )
     # `--classes` also announces a task that takes no value from the logs.
     takes_nothing = public is not None or request.folder is None or request.classes
     if takes_nothing and request.sample is None and (public is None or options.rate is None):
         raise UsageError(
-            "a task that takes nothing from the logs needs --rate, and --bounds for each channel, "
-            "as in --rate 50 --bounds ax=-2:2"
+            f"a task that takes nothing from the logs needs {option('rate')}, "
+            f"and {option('bounds')} for each channel, as in {option('rate', '50')} {option('bounds', 'ax=-2:2')}"
         )
     if public is not None and (options.learn or options.keep_column):
-        raise UsageError("--learn and --keep-column cannot be combined with --bounds, which say what each column is")
+        raise UsageError(
+            f"{option('learn')} and {option('keep_column')} cannot be combined with {option('bounds')}, "
+            "which say what each column is"
+        )
 
 
 def _find_clock(logs: Logs | None, options: DataOptions, *, is_public: bool) -> Clock:
@@ -196,7 +205,8 @@ def _find_clock(logs: Logs | None, options: DataOptions, *, is_public: bool) -> 
         clock = Clock(options.time_column or "time", cast("float", rate), is_dated=True)
     if clock.rate > limits.MAX_LOG_RATE:
         raise UsageError(
-            f"the logs have {clock.rate:,.0f} rows in a second: expected a --rate of at most {limits.MAX_LOG_RATE:,}"
+            f"the logs have {clock.rate:,.0f} rows in a second: "
+            f"expected a {option('rate')} of at most {limits.MAX_LOG_RATE:,}"
         )
     # The unit and the order of dates were guessed from the logs' values, so they are dropped.
     if logs is not None and is_public:
@@ -226,7 +236,9 @@ def _survey_columns(
     if public is not None:
         return describe_tables(logs, public, is_forecast=is_forecast)
     if logs.label_reason and options.learn == "numbers":
-        raise UsageError("--learn numbers needs a column of the logs: expected --label-column with its name")
+        raise UsageError(
+            f"{option('learn', 'numbers')} needs a column of the logs: expected {option('label_column')} with its name"
+        )
     # `label_reason` is set if each log has one class from its path or a table.
     learn = "classes" if logs.label_reason else options.learn
     if is_forecast:
@@ -341,13 +353,17 @@ def _make_settings(
     if not 0 < len(channels) <= limits.MAX_LOG_CHANNELS:
         raise UsageError(
             f"{len(channels)} of the columns {listed(columns.names)} have plain numbers: "
-            f"expected 1 to {limits.MAX_LOG_CHANNELS} channels; --ignore-column leaves one out"
+            f"expected 1 to {limits.MAX_LOG_CHANNELS} channels; {option('ignore_column')} leaves one out"
         )
     if clock.column in columns.names:
-        raise UsageError(f"{clock.column} is the clock: expected no --bounds for it, or another --time-column")
+        raise UsageError(
+            f"{clock.column} is the clock: expected no {option('bounds')} for it, or another {option('time_column')}"
+        )
     for sensor in sensors.names:
         if not any(one.name.startswith(f"{sensor}.") for one in channels):
-            raise UsageError(f"the sensor {sensor} has no channel, such as {sensor}.x: expected --sensors without it")
+            raise UsageError(
+                f"the sensor {sensor} has no channel, such as {sensor}.x: expected {option('sensors')} without it"
+            )
     return Windows(
         channels=tuple(one.name for one in channels),
         rate=clock.rate,
@@ -372,7 +388,7 @@ def _explain_clock(settings: Windows) -> list[str]:
     )
     reasons = []
     if settings.sensors:
-        reasons.append(f"The sensors {listed(settings.sensors)} make one log (use --sensors to change that).")
+        reasons.append(f"The sensors {listed(settings.sensors)} make one log (use {option('sensors')} to change that).")
     if settings.slow_channels:
         reasons.append(
             f"Slow channels keep their latest reading until the next one: {listed([*settings.slow_channels])}."
@@ -380,7 +396,7 @@ def _explain_clock(settings: Windows) -> list[str]:
     pace = f"the rate is {settings.rate:g} Hz"
     if settings.rate < 1:
         pace = f"there is a sample every {settings.calendar.describe(1)}"
-    return [*reasons, f"{clock}, and {pace} (use --time-column and --rate to change them)."]
+    return [*reasons, f"{clock}, and {pace} (use {option('time_column')} and {option('rate')} to change them)."]
 
 
 def _explain_forecast(settings: Windows) -> list[str]:
@@ -400,6 +416,7 @@ def _explain_forecast(settings: Windows) -> list[str]:
     return [
         *reasons,
         f"It forecasts {settings.channels[0]} {ahead} ahead from the last {window} of "
-        f"{listed(settings.channels)}{calendar} (use --window to change it).",
-        f"It learns from a window every {hop} (use --hop to change it), and is tested on each client's latest ones.",
+        f"{listed(settings.channels)}{calendar} (use {option('window')} to change it).",
+        f"It learns from a window every {hop} (use {option('hop')} to change it), "
+        "and is tested on each client's latest ones.",
     ]

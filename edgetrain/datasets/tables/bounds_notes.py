@@ -15,6 +15,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_words import option
 from edgetrain.datasets.sources import ClientPart
 from edgetrain.inputs.tables.columns import Category, Number
 from edgetrain.inputs.tables.survey import Spread
@@ -65,7 +66,7 @@ class BoundsCheck:
         narrow = [name for name, spread in spreads.items() if name not in outside and spread.scale[1] < MIN_SPREAD]
         return [
             f"The values of {listed(names)} {fault} their bounds, so a private run may learn little: "
-            "check their unit, and generate the task again with other --bounds"
+            f"check their unit, and generate the task again with other {option('bounds')}"
             for names, fault in ((outside, "lie far outside"), (narrow, "fill only a tiny part of"))
             if names
         ]

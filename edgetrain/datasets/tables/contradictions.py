@@ -71,20 +71,24 @@ def check_columns(task: Task, form: Form, options: TableOptions) -> None:
             raise _refuse_new_column(
                 task,
                 options,
-                f"--text-column {shlex.quote(name)} is for a new task: task {task.name} has no such column of text",
+                f"{option('text_column', shlex.quote(name))} is for a new task: "
+                f"task {task.name} has no such column of text",
             )
     for name in options.kept:
         column = inputs.get(plain(name))
         if column is None and plain(name) in learned:
             raise UsageError(
-                f"--keep-column {shlex.quote(name)} names the label, which is never an input: expected another column"
+                f"{option('keep_column', shlex.quote(name))} names the label, which is never an input: "
+                "expected another column"
             )
         # For a date, `--keep-column` keeps the year, which is its part `TREND`. Without `inputs`, the task does not
         # describe its columns, so there is nothing to contradict.
         if inputs and (column is None or (isinstance(column, Date) and TREND not in column.parts)):
             what = "the column to those" if column is None else "the year to its parts in the file"
             raise _refuse_new_column(
-                task, options, f"--keep-column {shlex.quote(name)} is for a new task: add {what} of task {task.name}"
+                task,
+                options,
+                f"{option('keep_column', shlex.quote(name))} is for a new task: add {what} of task {task.name}",
             )
 
 
@@ -102,7 +106,8 @@ def check_label_column(task: Task, table: Table, name: str) -> None:
     predicted = _name_label(task)
     if task.task_origin is not None and columns_of(task) and table.find(predicted) not in (None, table.find(name)):
         raise UsageError(
-            f"--label-column is {name}, but task {task.name} predicts the column {predicted}. {advise_generating(task)}"
+            f"{option('label_column')} is {name}, but task {task.name} predicts the column {predicted}. "
+            f"{advise_generating(task)}"
         )
 
 
@@ -142,7 +147,7 @@ def compare_notation(task: Task, reading: Reading) -> list[str]:
     for text in reading.missing if task.task_origin is not None else ():
         if plain(text) not in map(plain, encoding.missing) and (is_number(text) or plain(text) in map(plain, words)):
             raise UsageError(
-                f"--missing is {text}, which task {task.name} takes for a value, also in predictions: "
+                f"{option('missing')} is {text}, which task {task.name} takes for a value, also in predictions: "
                 f"add it to `missing` in its `columns`. {advise_generating(task)}"
             )
     # These are the task's notations that differ from the options'.

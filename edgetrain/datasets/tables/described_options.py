@@ -6,6 +6,7 @@ from typing import Final, NamedTuple
 
 from edgetrain.common.text.answers import one_spelling
 from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import SiteColumns
 from edgetrain.contracts.sites.descriptions import MAX_GROUPS, ColumnDescription
 from edgetrain.errors import DataFileInvalid, UsageError
@@ -49,12 +50,12 @@ def _explain_kind(column: ColumnDescription) -> str:
 
 def find_divider(columns: Sequence[ColumnDescription], sites: Sequence[SiteColumns], name: str) -> ColumnDescription:
     """Return the column `by`. Raises `UsageError` if it cannot divide the rows into groups."""
-    column = _find_column(columns, sites, name, "--by")
+    column = _find_column(columns, sites, name, option("by"))
     if not 0 < len(column.words) <= MAX_GROUPS:
         why = f"it has {len(column.words)} categories" if column.words else _explain_kind(column)
         raise UsageError(
             f"the column {column.name} gives no groups, because {why}: "
-            f"expected --by with a column of at most {MAX_GROUPS} words or whole numbers"
+            f"expected {option('by')} with a column of at most {MAX_GROUPS} words or whole numbers"
         )
     return column
 
@@ -68,18 +69,18 @@ def list_groups(divider: ColumnDescription) -> dict[str, tuple[str, ...]]:
 
 def check_follow_up(columns: Sequence[ColumnDescription], sites: Sequence[SiteColumns], given: FollowUp) -> FollowUp:
     """Return the columns of survival as the sites spell them. Raises `UsageError` if they cannot be that."""
-    time = _find_column(columns, sites, given.time, "--label-column")
-    event = _find_column(columns, sites, given.event.name, "--event-column")
+    time = _find_column(columns, sites, given.time, option("label_column"))
+    event = _find_column(columns, sites, given.event.name, option("event_column"))
     if time.kind not in ("numbers", "codes") or time is event:
         why = "it is the column of events" if time is event else _explain_kind(time)
         raise UsageError(
             f"the column {time.name} gives no times, because {why}: "
-            "expected --label-column with the time until the event or the end of the follow-up"
+            f"expected {option('label_column')} with the time until the event or the end of the follow-up"
         )
     if not event.words:
         raise UsageError(
             f"the column {event.name} gives no events, because {_explain_kind(event)}: "
-            "expected --event-column with 1 or yes for an event, and 0 or no for a censored row"
+            f"expected {option('event_column')} with 1 or yes for an event, and 0 or no for a censored row"
         )
     coding = replace(given.event, name=event.name)
     # Events may be too rare at each site to be named.

@@ -29,6 +29,7 @@ from edgetrain import limits
 from edgetrain.common.text.answers import one_spelling
 from edgetrain.common.text.figures import counted
 from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import SAMPLE_WEIGHT, Description, SiteColumns, TallyQuestion
 from edgetrain.contracts.sites.descriptions import (
     MAX_COLUMNS,
@@ -385,11 +386,13 @@ def _label(
         name = names[position]
     label = next((column for column in columns if plain(column.name) == plain(name)), None)
     if label is None:
-        raise UsageError(f"the sites have no column {name}: expected --label-column with one of {listed(names)}")
+        raise UsageError(
+            f"the sites have no column {name}: expected {option('label_column')} with one of {listed(names)}"
+        )
     lack = _lack(label, description.sites) or ("it has dates" if label.kind == "dates" else None)
     if lack is not None:
         raise UsageError(
-            f"the column {label.name} cannot be learned, because {lack}: expected another with --label-column"
+            f"the column {label.name} cannot be learned, because {lack}: expected another with {option('label_column')}"
         )
     return label, why
 
@@ -406,17 +409,17 @@ def _classes(label: ColumnDescription, learn: Learned | None) -> tuple[tuple[str
         survey.texts = {plain(word): word for word in words}
         if learn is None and are_tags(words):
             raise UsageError(
-                f"{label.name} lists tags, and the sites name only their frequent combinations: "
-                "expected `edgetrain tasks new` with --sample, or --learn classes for a class for each combination"
+                f"{label.name} lists tags, and the sites name only their frequent combinations: expected `edgetrain "
+                f"tasks new` with --sample, or {option('learn', 'classes')} for a class for each combination"
             )
         return infer_classes(survey, set(), learn)
     why = f"it has fractions, more than {MAX_WHOLE} different whole numbers, or no frequent one"
     if learn == "classes":
         raise UsageError(
-            f"the sites name no classes of {label.name}, because {why}: expected --learn numbers, "
-            "or another --label-column"
+            f"the sites name no classes of {label.name}, because {why}: "
+            f"expected {option('learn', 'numbers')}, or another {option('label_column')}"
         )
-    return (), f"--learn {learn}" if learn else why
+    return (), option("learn", learn) if learn else why
 
 
 def _lack(column: ColumnDescription, sites: int) -> str | None:

@@ -262,7 +262,7 @@ class TableEncoder:
             if name and self.form.columns is None and self._tables.options.owner is None:
                 raise DataFileInvalid(
                     f"{table.where}: {name} would be an input, but {IS_CLOCK}: "
-                    f"expected {inputs} columns besides it, or --keep-column {shlex.quote(name)}"
+                    f"expected {inputs} columns besides it, or {option('keep_column', shlex.quote(name))}"
                 )
             table.notes.append(
                 (f"The task takes {table.describe_column(place)} as an input, but {IS_CLOCK}", table.name)

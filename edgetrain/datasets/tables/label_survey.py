@@ -12,6 +12,7 @@ import numpy as np
 
 from edgetrain.common.text.answers import answers_among, in_order, one_spelling
 from edgetrain.common.text.names import plain
+from edgetrain.common.text.option_words import option
 from edgetrain.datasets.tables.people import ColumnPeople, People
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import distinct, is_number, read_cell_text
@@ -118,7 +119,7 @@ def infer_classes(
         return infer_classes(labels, gaps, "classes", min_classes)[0], "its type says so"
     count = f"{len(texts):,}" if len(texts) <= REMEMBERED else f"over {REMEMBERED:,}"
     if learned:
-        why = f"--learn {learned}"
+        why = option("learn", learned)
     elif has_words:
         why = "it has words"
     elif are_whole:
@@ -130,7 +131,8 @@ def infer_classes(
     is_mostly_numbers = sum(map(is_number, texts)) > MAX_WHOLE
     if has_words and (learned == "numbers" or (learned is None and is_mostly_numbers)):
         raise DataFileInvalid(
-            f"{labels.word}: expected a number, or --missing with this text if it stands for a gap, or --learn classes"
+            f"{labels.word}: expected a number, or {option('missing')} with this text if it stands for a gap, "
+            f"or {option('learn', 'classes')}"
         )
     if learned == "numbers" or (learned is None and not has_words and not (are_whole and len(texts) <= MAX_WHOLE)):
         return (), why
@@ -139,6 +141,7 @@ def infer_classes(
     if not min_classes <= len(texts) <= REMEMBERED:
         noun = "classes" if len(texts) > 1 else "class"
         raise DataFileInvalid(
-            f"{labels.name} has {count} {noun}: expected 2 to {REMEMBERED:,}, or another column with --label-column"
+            f"{labels.name} has {count} {noun}: "
+            f"expected 2 to {REMEMBERED:,}, or another column with {option('label_column')}"
         )
     return tuple(in_order(texts) if has_words else sorted(texts, key=float)), why

@@ -7,6 +7,7 @@ description of the sites' tables.
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts.learners import NETWORK, Regression, Trees
 from edgetrain.datasets.tables.survey import TableSurvey
 from edgetrain.errors import HubUnavailable, UsageError
@@ -64,27 +65,30 @@ def choose_model(
         PackageMissing: the encoder's files are not available.
     """
     if named == Trees.name:
-        return ModelChoice(Trees.name, "The model is boosted trees, as --model says.")
+        return ModelChoice(Trees.name, f"The model is boosted trees, as {option('model')} says.")
     if named == Regression.name:
-        return ModelChoice(Regression.name, "The model is a regression, as --model says.")
+        return ModelChoice(Regression.name, f"The model is a regression, as {option('model')} says.")
     # A generated network's program has the name `MODEL`, by which a report's command repeats its import.
     if named in (NETWORK, MODEL):
-        return ModelChoice(NETWORK, "The model is a network, as --model says.")
+        return ModelChoice(NETWORK, f"The model is a network, as {option('model')} says.")
     if has_text and named in (None, *TEXT_MODELS):
         return _choose_for_text(named, network_reason, say, is_public=is_public)
     if named in TEXT_MODELS:
-        raise UsageError(f"--model {named} is for free text: expected a --text-column, or another model")
+        raise UsageError(
+            f"{option('model', named)} is for free text: expected a {option('text_column')}, or another model"
+        )
     if named is not None:
         others = ", ".join([*(TEXT_MODELS if has_text else ()), Trees.name, Regression.name])
-        raise UsageError(f"--model is {named!r}: expected {others} or {NETWORK} for a task from tables")
+        raise UsageError(f"{option('model')} is {named!r}: expected {others} or {NETWORK} for a task from tables")
     if network_reason is not None:
         return ModelChoice(NETWORK, f"The model is a network, because {network_reason}.")
     if is_public:
         return ModelChoice(
             NETWORK,
-            "The model is a network, which private runs need. Without noise, --model trees usually learns more.",
+            "The model is a network, which private runs need. "
+            f"Without noise, {option('model', 'trees')} usually learns more.",
         )
-    return ModelChoice(Trees.name, f"The model is boosted trees (use --model {NETWORK} to change it).")
+    return ModelChoice(Trees.name, f"The model is boosted trees (use {option('model', NETWORK)} to change it).")
 
 
 def _choose_for_text(
@@ -93,23 +97,27 @@ def _choose_for_text(
     """Return one of `TEXT_MODELS`, with its files downloaded. The default gives way to hashing if the hub fails."""
     deployed = find_note(network_reason, "deployed_solved", "deployed_network")
     name = named or MINILM.name
-    why = ", as --model says" if named else ""
+    why = f", as {option('model')} says" if named else ""
     if named is None and deployed is not None:
         name = deployed.subject if deployed.subject in TEXT_MODELS else NETWORK
         why = ", as in the deployed task"
     if name == NETWORK:
-        return ModelChoice(NETWORK, f"The model is a network on hashed words{why} (use --model to change it).")
+        return ModelChoice(
+            NETWORK, f"The model is a network on hashed words{why} (use {option('model')} to change it)."
+        )
     if name != HASHING:
         try:
             BACKBONES[name].read_files(say)
         except HubUnavailable as error:
             if why:
-                raise HubUnavailable(f"{error}. --model {HASHING} needs no download, but is less accurate") from error
+                raise HubUnavailable(
+                    f"{error}. {option('model', HASHING)} needs no download, but is less accurate"
+                ) from error
             remedy = f"{error}. Then delete the task's file, and repeat the command."
             instead = f"For now the model is {HASHING}, {describe_network(HASHING)}. It is less accurate."
             return ModelChoice(HASHING, f"{remedy} {instead}")
     if named is None:
-        why += f" (use --model {' or '.join(one for one in TEXT_MODELS if one != name)} to change it)"
+        why += f" (use {option('model', ' or '.join(one for one in TEXT_MODELS if one != name))} to change it)"
     what = describe_network(name) if name == HASHING else f"which learns from {BACKBONES[name].description}"
     # Public values are given for private runs, and those that protect whole clients take no learner.
     needs_steps = is_public or has_code(network_reason, "needs_steps")
@@ -122,6 +130,6 @@ def check_trees(survey: TableSurvey, choice: ModelChoice) -> None:
     """Refuse trees for label columns that need a head each."""
     if choice.has_trees and (names := [one.name for one in survey.heads if one.classes]):
         raise UsageError(
-            f"--model trees learns several columns only if all have yes and no, or all have numbers, and {names[0]} "
-            "has classes: expected --model network, or a task for each column"
+            f"{option('model', 'trees')} learns several columns only if all have yes and no, or all have numbers, "
+            f"and {names[0]} has classes: expected {option('model', 'network')}, or a task for each column"
         )

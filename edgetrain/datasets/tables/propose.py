@@ -20,10 +20,10 @@ sites or devices that keep their own rows.
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import Final
 
-from edgetrain.common.options import flag, list_texts
+from edgetrain.common.options import list_texts
 from edgetrain.common.text.brevity import condense
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import TaskOrigin
 from edgetrain.contracts.learners import NETWORK
 from edgetrain.datasets.from_options import choose_hold_out, open_named_tables
@@ -50,11 +50,6 @@ from edgetrain.datasets.tables.survival import check_event_role, check_survival_
 from edgetrain.errors import UsageError
 from edgetrain.inputs.tables.events import EventColumn
 from edgetrain.tasks.base import Task
-
-LOOKS_LIKE_LOG: Final = (
-    "The rows look like a log, and this task sees each of them alone. To learn from how the values change, "
-    "give another task name and --window, such as --window 2s, or 1h for a row each minute."
-)
 
 
 def propose_task(request: TaskRequest) -> Proposal:
@@ -106,7 +101,7 @@ def propose_task(request: TaskRequest) -> Proposal:
     # `far_values` are notes on outliers that may spoil the training.
     reasons = [*survey.far_values, *explain_settings(survey, can_learn=True, can_keep=True)]
     if survey.is_log and survey.source_column is None:
-        reasons.append(LOOKS_LIKE_LOG)
+        reasons.append(_advise_window())
     # The last reasons may share a line, which would bury the choice among the models for text.
     reasons.insert(0 if survey.text_model else len(reasons), choice.reason)
     return Proposal(task_source(survey, has_trees=has_trees), reasons, refine)
@@ -135,10 +130,11 @@ def _propose_from_sample(request: TaskRequest, tables: Tables, choice: ModelChoi
     reasons += survey.far_values
     if is_network and survey.columns.locate_numbers():
         reasons.append(
-            "A network needs the rough scale: if a column's range is several times the sample's, give it --bounds."
+            "A network needs the rough scale: "
+            f"if a column's range is several times the sample's, give it {option('bounds')}."
         )
     if survey.is_log and survey.source_column is None:
-        reasons.append(LOOKS_LIKE_LOG)
+        reasons.append(_advise_window())
     return Proposal(task_source(survey, request.origin, has_trees=has_trees, is_weighted=survey.is_weighted), reasons)
 
 
@@ -170,10 +166,10 @@ def propose_from_bounds(
     labels = [name.strip() for name in list_texts(options.label_column)]
     if public is None or not labels or not all(labels):
         raise UsageError(
-            "a task for tables needs --label-column, and --bounds or --categories for each input, "
-            "as in --label-column outcome --classes no,yes --bounds age=18:90, or --classes and --text-column; "
-            "one for images needs --images. "
-            "Or give --sample with a small file like the owners'"
+            f"a task for tables needs {option('label_column')}, and {option('bounds')} or {option('categories')} for "
+            f"each input, as in {option('label_column', 'outcome')} {option('classes', 'no,yes')} "
+            f"{option('bounds', 'age=18:90')}, or {option('classes')} and {option('text_column')}; "
+            f"one for images needs {option('images')}. Or give {option('sample')} with a small file like the owners'"
         )
     missing = [options.missing] if isinstance(options.missing, str) else options.missing or []
     if options.event_column is None:
@@ -190,6 +186,13 @@ def propose_from_bounds(
     return Proposal(task_source(survey, origin, has_trees=choice.has_trees), [*explain_texts(survey), choice.reason])
 
 
+def _advise_window() -> str:
+    return (
+        "The rows look like a log, and this task sees each of them alone. To learn from how the values change, "
+        f"give another task name and {option('window')}, such as {option('window', '2s')}, or 1h for a row each minute."
+    )
+
+
 def _assume_time_bounds(public: PublicValues, options: DataOptions) -> PublicValues:
     """Return public values that describe the label as a number. Cox's model uses only the order of its times."""
     name = str(options.first_label_column).strip()
@@ -199,7 +202,10 @@ def _assume_time_bounds(public: PublicValues, options: DataOptions) -> PublicVal
 def _adapt_public_survey(survey: TableSurvey, options: DataOptions, choice: ModelChoice) -> TableSurvey:
     """Return a survey from public values for the chosen model. These say whether the labels are classes or numbers."""
     if options.learn == COUNTS and survey.classes:
-        raise UsageError(f"--learn {COUNTS} cannot be combined with --classes: expected --bounds for the label")
+        raise UsageError(
+            f"{option('learn', COUNTS)} cannot be combined with {option('classes')}: "
+            f"expected {option('bounds')} for the label"
+        )
     return survey_for_model(choice, options.learn or ("classes" if survey.classes else "numbers"), lambda _: survey)
 
 
@@ -207,13 +213,15 @@ def _check_options(options: DataOptions, public: PublicValues | None) -> None:
     """Refuse options for a new task from tables that would have no effect."""
     if public is None and options.classes is not None:
         raise UsageError(
-            "--classes is for a task with public values: expected --bounds or --categories for its columns, too"
+            f"{option('classes')} is for a task with public values: "
+            f"expected {option('bounds')} or {option('categories')} for its columns, too"
         )
     for name in ("learn", "keep_column", "date_order") if public is not None else ():
         # Public values cannot say that the `--classes` are tags, or that numbers are counts.
         if getattr(options, name) is not None and not (name == "learn" and options.learn in ("tags", COUNTS)):
             raise UsageError(
-                f"{flag(name)} cannot be combined with --bounds and --categories, which say what each column is"
+                f"{option(name)} cannot be combined with {option('bounds')} and {option('categories')}, "
+                "which say what each column is"
             )
 
 

@@ -20,6 +20,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import DEFAULT_DELTA, SAMPLE_WEIGHT, TaskOrigin
 from edgetrain.datasets.sources import ClientPart
@@ -133,7 +134,7 @@ def describe_tables(
     if unused := [table.names[place] for place in described if place not in places]:
         raise UsageError(f"{unused[0]} has bounds or categories, but is not an input: expected none for it")
     left_out = {
-        table.names[place]: "it has no --bounds or --categories, and is no --text-column"
+        table.names[place]: f"it has no {option('bounds')} or {option('categories')}, and is no {option('text_column')}"
         for place in places
         if place not in (*labels, *described)
     }
@@ -179,7 +180,7 @@ def derive_survey(
     columns = list_public_columns(public) if columns is None else columns
     names = [*map(plain, labels)]
     if len({*names}) < len(names):
-        raise UsageError(f"--label-column names a column twice ({listed(labels)}): expected each column once")
+        raise UsageError(f"{option('label_column')} names a column twice ({listed(labels)}): expected each column once")
     of_labels = {plain(column.name): column for column in columns if plain(column.name) in names}
     # `--classes` is for the label columns that have no bounds or categories of their own.
     if public.classes and len(of_labels) == len(labels):
@@ -190,35 +191,42 @@ def derive_survey(
         inputs[:0] = of_labels.values()
     if not inputs:
         raise UsageError(
-            f"there is no input column besides {listed(labels)}: expected --bounds or --categories for at least one, "
-            "or --text-column"
+            f"there is no input column besides {listed(labels)}: "
+            f"expected {option('bounds')} or {option('categories')} for at least one, or {option('text_column')}"
         )
     label = found[0]
     # The last arguments say that no column is left out, and assume one client with `ROWS` rows.
     encoding = Columns(*inputs, missing=[*missing])
     survey = TableSurvey(label.name, "", label.classes, label.why, label.numbers, encoding, {}, ROWS, 1)
     if has_tags and (len(found) > 1 or not label.classes):
-        raise UsageError("--learn tags is for one label column: expected only one, and --classes with its tags")
+        raise UsageError(
+            f"{option('learn', 'tags')} is for one label column: "
+            f"expected only one, and {option('classes')} with its tags"
+        )
     if has_tags:
-        return replace(survey, classes=(), why="--learn tags", tags=label.classes)
+        return replace(survey, classes=(), why=option("learn", "tags"), tags=label.classes)
     return survey if len(found) == 1 else replace(survey, classes=(), numbers=Spread(), label_columns=tuple(found))
 
 
 def _derive_label(public: PublicValues, name: str, described: Column | None) -> LabelColumn:
     """Return a label column by its own bounds or categories, if it is `described`, or else by `--classes`."""
     if isinstance(described, Text):
-        raise UsageError(f"--text-column {shlex.quote(name)} names the label: expected another one, or --label-column")
+        raise UsageError(
+            f"{option('text_column', shlex.quote(name))} names the label: "
+            f"expected another one, or {option('label_column')}"
+        )
     if (bounds := public.find_bounds(name)) is not None:
-        return LabelColumn(name, (), "it has --bounds", bounds.spread())
+        return LabelColumn(name, (), f"it has {option('bounds')}", bounds.spread())
     classes = tuple(described.values) if isinstance(described, Category) else public.classes
     if len(classes) < 2:
         raise _refuse_label(name)
-    return LabelColumn(name, classes, "of --classes")
+    return LabelColumn(name, classes, f"of {option('classes')}")
 
 
 def _refuse_label(name: str) -> UsageError:
     return UsageError(
-        f"the labels are in {name}: expected either --classes with at least two, or --bounds {name}=LOW:HIGH"
+        f"the labels are in {name}: "
+        f"expected either {option('classes')} with at least two, or {option('bounds', f'{name}=LOW:HIGH')}"
     )
 
 
@@ -245,7 +253,7 @@ def with_statistics(
         why = ""
         if public.bounds and epsilon and (values.size or not clients):
             why = f", because {clients:,} clients are too few for statistics with noise"
-        how = f"Numbers are scaled by their bounds{why}. A run with --example-epsilon refines that."
+        how = f"Numbers are scaled by their bounds{why}. A run with {option('example_epsilon')} refines that."
         return survey, TaskOrigin(kind="public", given=public.checksum), how
     # Each call of `estimate_spread` takes the next pair, so the calls follow the order of `_moments`: the columns of
     # numbers, and then the label.
@@ -281,7 +289,7 @@ def with_statistics(
     return (
         survey,
         origin,
-        f"Means and deviations have noise, at epsilon {epsilon:g} (use --statistics-epsilon to change it).",
+        f"Means and deviations have noise, at epsilon {epsilon:g} (use {option('statistics_epsilon')} to change it).",
     )
 
 
@@ -301,7 +309,7 @@ def _label(table: Table, places: list[int], named: str | None) -> tuple[int, str
         return table.place(named, label_remedy()), ""
     usual = find_usual_column(table.names, places)
     if usual is None:
-        raise UsageError(f"{table.where} has no column named {' or '.join(USUAL)}: expected --label-column")
+        raise UsageError(f"{table.where} has no column named {' or '.join(USUAL)}: expected {option('label_column')}")
     return usual, "by its name"
 
 

@@ -49,7 +49,8 @@ def survey_for_model(
         return adapt_to_regression(adapt_to_survival(survey_as("numbers"), choice.event), Regression())
     if learn == COUNTS and not choice.is_regression:
         raise UsageError(
-            f"--learn {COUNTS} is for Poisson's regression: expected --model regression, or --learn numbers"
+            f"{option('learn', COUNTS)} is for Poisson's regression: "
+            f"expected {option('model', 'regression')}, or {option('learn', 'numbers')}"
         )
     survey = survey_as("numbers" if learn == COUNTS else learn)  # type: ignore[arg-type]
     if not choice.is_regression:
@@ -64,7 +65,7 @@ def survey_for_model(
         survey = replace(survey_as("numbers"), why=f"it has {len(classes)} different numbers", has_whole_labels=True)
     has_counts = learn == COUNTS or (learn is None and _looks_like_counts(survey))
     if learn == COUNTS:
-        survey = replace(survey, why=f"--learn {COUNTS}")
+        survey = replace(survey, why=option("learn", COUNTS))
     return adapt_to_regression(survey, Regression(counts=has_counts))
 
 
@@ -75,10 +76,14 @@ def adapt_to_regression(survey: TableSurvey, settings: Regression) -> TableSurve
         UsageError: the table has several labels, free text, or numbers that need too many digits.
     """
     if survey.tags or survey.label_columns:
-        raise UsageError("--model regression learns one class or number: expected a task for each label, or trees")
+        raise UsageError(
+            f"{option('model', 'regression')} learns one class or number: expected a task for each label, or trees"
+        )
     old = survey.columns
     for text in (one for one in old.columns if isinstance(one, Text)):
-        raise UsageError(f"--model regression has no coefficient for the free text in {text.name}: leave it out")
+        raise UsageError(
+            f"{option('model', 'regression')} has no coefficient for the free text in {text.name}: leave it out"
+        )
     for one in old.locate_numbers().values():
         if abs(one.mean or 0) > MAX_MEAN_IN_DEVIATIONS * one.deviation and one.name not in survey.constant:
             raise UsageError(

@@ -16,6 +16,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.names import plain
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.clock_finder import ClockColumns, find_table_clock
 from edgetrain.errors import DataFileInvalid
@@ -111,8 +112,8 @@ class RowClocks:
         is_smooth = np.abs(np.diff(labels, axis=0)).sum() < np.abs(labels - labels.mean(0)).sum() / 2
         if is_smooth or not self._dates:
             remarks.state(
-                "The model sees one row at a time. For a forecast from earlier rows, use a new task name and, "
-                "for example, --ahead 1h"
+                "The model sees one row at a time. "
+                f"For a forecast from earlier rows, use a new task name and, for example, {option('ahead', '1h')}"
             )
 
     def _read_column(self, table: Table, place: int) -> Array:

@@ -13,6 +13,7 @@ from typing import Final
 
 from edgetrain.common.options import list_texts
 from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import TaskOrigin
 from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.public_values import parse_classes, parse_public_values
@@ -67,10 +68,15 @@ def survey_sample(
     declared = {plain(column.name): column for column in list_public_columns(public)} if public else {}
     named_classes = parse_classes(options)
     if named_classes and learned == "numbers":
-        raise UsageError("--classes cannot be combined with --learn numbers: expected only one of them")
+        raise UsageError(
+            f"{option('classes')} cannot be combined with {option('learn', 'numbers')}: expected only one of them"
+        )
     is_several = len(list_texts(options.label_column)) > 1
     if named_classes and is_several:
-        raise UsageError("--classes is for one label column: expected --categories NAME=A,B for each of several")
+        raise UsageError(
+            f"{option('classes')} is for one label column: "
+            f"expected {option('categories', 'NAME=A,B')} for each of several"
+        )
     if not (named_classes or is_several) and isinstance(declared.get(plain(options.first_label_column or "")), Number):
         learned = learned or "numbers"
     survey = survey_tables(
@@ -87,7 +93,9 @@ def survey_sample(
     )
     # Trees and regressions need no scales, and a forecast takes its own from each window.
     if survey.unscaled and not (has_trees or is_regression or is_forecast):
-        raise refuse_small_sample(listed(survey.unscaled), f"--bounds {shlex.quote(survey.unscaled[0])}=LOW:HIGH")
+        raise refuse_small_sample(
+            listed(survey.unscaled), f"{option('bounds', f'{shlex.quote(survey.unscaled[0])}=LOW:HIGH')}"
+        )
     if survey.label_columns:
         completed = (_complete_one_of_several(one, public, learned) for one in survey.label_columns)
         survey = replace(survey, label_columns=tuple(completed))
@@ -95,7 +103,8 @@ def survey_sample(
         bounds = public and public.find_bounds(survey.label)
         if plain(survey.label) in declared and (survey.classes or survey.tags or not bounds):
             raise UsageError(
-                f"{survey.label} is the label: expected either --classes, or --bounds with --learn numbers"
+                f"{survey.label} is the label: "
+                f"expected either {option('classes')}, or {option('bounds')} with {option('learn', 'numbers')}"
             )
         if survey.tags:
             survey = replace(survey, tags=choose_classes(survey.tags, named_classes))
@@ -150,8 +159,8 @@ def _complete_one_of_several(label: LabelColumn, public: PublicValues | None, le
     if len(label.classes) == 1 and plain(label.name) not in described:
         if not label.is_flag:
             raise UsageError(
-                f"the sample has only {label.classes[0]} in {label.name}: "
-                f"expected at least two classes, or --categories {shlex.quote(label.name)}=A,B with the names of all"
+                f"the sample has only {label.classes[0]} in {label.name}: expected at least two classes, "
+                f"or {option('categories', f'{shlex.quote(label.name)}=A,B')} with the names of all"
             )
         return replace(label, classes=("0", "1") if is_number(label.classes[0]) else ("no", "yes"))
     return _complete_label(label, public, learned)
@@ -183,15 +192,18 @@ def explain_label(survey: TableSurvey, given: Sequence[str], *, is_scaled: bool 
     if survey.classes:
         return explain_classes(survey.classes, given)
     scale = ", and takes their mean and deviation" if is_scaled else ""
-    return f"It learns the labels as numbers{scale} (use --classes to change it)."
+    return f"It learns the labels as numbers{scale} (use {option('classes')} to change it)."
 
 
 def explain_unseen_labels(survey: TableSurvey, given: Sequence[str]) -> list[str]:
     """Return a sentence on the tags or the heads' classes that a sample may lack. `given` are those of `--classes`."""
     if survey.tags and not given:
-        return ["Examples with other tags will be skipped: if there are more, name all with --classes."]
+        return [f"Examples with other tags will be skipped: if there are more, name all with {option('classes')}."]
     if any(one.classes and not one.is_flag for one in survey.heads):
-        return ["Examples of other classes will be skipped: if there are more, name all with --categories NAME=A,B."]
+        return [
+            "Examples of other classes will be skipped: "
+            f"if there are more, name all with {option('categories', 'NAME=A,B')}."
+        ]
     return []
 
 
@@ -207,6 +219,6 @@ def explain_columns(survey: TableSurvey, columns: Sequence[Column]) -> list[str]
     if constant := [column.name for column in columns if column.name in survey.constant]:
         reasons.append(
             f"The sample has only one value in {listed(constant)}. "
-            "If such a column names the owner, use --ignore-column."
+            f"If such a column names the owner, use {option('ignore_column')}."
         )
     return reasons

@@ -12,6 +12,7 @@ from typing import Final
 
 from edgetrain import limits
 from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts.columns import NO_TOKEN
 from edgetrain.datasets.tables.model_choice import TEXT_MODELS, ModelChoice
 from edgetrain.datasets.tables.survey import TableSurvey
@@ -38,7 +39,9 @@ def adapt_to_text(survey: TableSurvey, choice: ModelChoice) -> TableSurvey:
         DataFileInvalid: a column of free text is empty.
     """
     if not survey.is_sample and (empty := [name for name, texts in survey.text_samples.items() if not texts]):
-        raise DataFileInvalid(f"the column {empty[0]} is empty in all rows: expected text, or another --text-column")
+        raise DataFileInvalid(
+            f"the column {empty[0]} is empty in all rows: expected text, or another {option('text_column')}"
+        )
     if choice.name not in TEXT_MODELS:
         return survey
     survey = replace(survey, text_model=choice.name, encoder=None if choice.name == HASHING else choice.name)
@@ -78,7 +81,7 @@ def explain_texts(survey: TableSurvey) -> list[str]:
         "All its words are hashed, too, and an empty cell is an empty text."
     ]
     if foreign:
-        remedy = f"try --model {MULTILINGUAL.name} with a new task name"
+        remedy = f"try {option('model', MULTILINGUAL.name)} with a new task name"
         reasons.append(f"The text in {listed(foreign)} does not look English, so {remedy}.")
     minutes = tokens * TOKEN_MILLISECONDS[survey.encoder] / 60_000
     if minutes >= MIN_TOLD_MINUTES and not survey.is_sample:

@@ -7,6 +7,7 @@ boosted trees if all have numbers. `proposals.py` writes the rest of the task.
 from collections.abc import Sequence
 
 from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_words import option
 from edgetrain.datasets.tables.label_survey import LabelColumn
 from edgetrain.datasets.tables.survey import TableSurvey
 from edgetrain.datasets.task_text import INDENT, LINE_WIDTH, NON_NEGATIVE, format_assignment, quote_text
@@ -72,7 +73,7 @@ def _format_entries(entries: Sequence[str]) -> str:
 def explain_answers(survey: TableSurvey, *, can_learn: bool) -> tuple[str, str]:
     """Return a sentence that names the label columns, and one on what they contain."""
     if survey.tags:
-        other = " (use --learn classes if each cell is one class)" if can_learn else ""
+        other = f" (use {option('learn', 'classes')} if each cell is one class)" if can_learn else ""
         return (
             f"The label column is {survey.label}",
             f"It lists {len(survey.tags):,} tags ({listed(survey.tags)}), because {survey.why}{other}. "

@@ -226,14 +226,15 @@ def survey_tables(
                 for place in range(len(table.names))
                 if place not in (client_place, table.find(SAMPLE_WEIGHT), *ignored)
             ]
-            text_places = [table.place(name, "one for --text-column") for name in options.texts]
+            text_places = [table.place(name, f"one for {option('text_column')}") for name in options.texts]
             label_places = []
             for one in label_surveys:
                 place, why_column = _find_label(table, one.cells.name, places, text_places)
                 one.cells.name = name = table.names[place]
                 if place in text_places:
                     raise DataFileInvalid(
-                        f"--text-column {shlex.quote(name)} names the label: expected another one, or --label-column"
+                        f"{option('text_column', shlex.quote(name))} names the label: "
+                        f"expected another one, or {option('label_column')}"
                     )
                 if place in label_places:
                     raise UsageError(f"{option('label_column')} names {name} twice: expected each column once")
@@ -279,7 +280,7 @@ def survey_tables(
         # client.
         clients = None if client_place is None else distinct(table.columns[client_place])[1]
         for survey in track(f"Examining {table.name}", surveys, len(surveys)):
-            position = table.place(survey.name, "the columns of the first table, or --ignore-column")
+            position = table.place(survey.name, f"the columns of the first table, or {option('ignore_column')}")
             survey.add(table, position, clients)
             column_people[survey.name].add(table, position, persons)
             if not has_trees:
@@ -293,7 +294,7 @@ def survey_tables(
     if has_tags and not has_rows:
         raise UsageError(
             f"{labels.name} lists tags, but a window of a log has one label: "
-            "expected --learn classes for a class for each combination, or no --window"
+            f"expected {option('learn', 'classes')} for a class for each combination, or no {option('window')}"
         )
     rows = labels.values + labels.gaps if has_tags else min(one.cells.values for one in label_surveys)
     # All tables are read. Now each column proposes its encoding, and the labels become classes or numbers.
@@ -340,7 +341,9 @@ def survey_tables(
     encoding = choose_encoding(labels.name, proposals, left_out, options.reading.missing, rare, can_keep=True)
     min_classes = 1 if is_sample else 2
     if has_tags:
-        found = [LabelColumn(labels.name, (), "--learn tags" if learned else "its cells combine the same values")]
+        found = [
+            LabelColumn(labels.name, (), option("learn", "tags") if learned else "its cells combine the same values")
+        ]
     elif len(label_surveys) == 1:
         found = [label_surveys[0].conclude("classes" if named_classes else learned, min_classes)]
     else:
@@ -404,7 +407,7 @@ def _conclude_one_of_several(
     if survey.has_tags(learned):
         raise UsageError(
             f"{cells.name} lists tags, which cannot be learned beside other label columns: expected it as the only "
-            f"{option('label_column')}, or a column of yes and no for each tag, or --learn classes"
+            f"{option('label_column')}, or a column of yes and no for each tag, or {option('learn', 'classes')}"
         )
     # Skipping the empty cells of a column of ticks would leave only the rows that have every label.
     if cells.gaps and len(cells.words) == 1:
@@ -453,13 +456,15 @@ def _apply_declared(surveys: Sequence[ColumnSurvey], declared: Mapping[str, Colu
         if isinstance(column, Number):
             # Words are allowed only if they are numbers with the declared unit, such as `5 kg`.
             if survey.word and column.unit not in survey.units:
-                raise DataFileInvalid(f"{survey.word}, but it has --bounds: expected a number{for_gaps()}")
+                raise DataFileInvalid(f"{survey.word}, but it has {option('bounds')}: expected a number{for_gaps()}")
             decimal, thousands = survey.marks.common
             columns[survey.name] = replace(column, name=survey.name, decimal=decimal, thousands=thousands)
         elif isinstance(column, Category):
             known = Classes(column.values)
             if others := [word for word in survey.words if known.number_of(word) is None]:
-                raise DataFileInvalid(f"--categories {survey.name} lacks {listed(others)}: expected all its values")
+                raise DataFileInvalid(
+                    f"{option('categories', survey.name)} lacks {listed(others)}: expected all its values"
+                )
             columns[survey.name] = replace(column, name=survey.name)
     return columns
 
@@ -475,8 +480,8 @@ def _propose_column(survey: ColumnSurvey, buckets: int, max_categories: int) -> 
         survey.check_sizes()
     if survey.is_kept and has_code(proposal, "too_many_values"):
         raise DataFileInvalid(
-            f"--keep-column {shlex.quote(survey.name)} has too many categories: expected at most {REMEMBERED:,}; "
-            "merge the rare ones, or use --text-column to learn from its words"
+            f"{option('keep_column', shlex.quote(survey.name))} has too many categories: expected at most "
+            f"{REMEMBERED:,}; merge the rare ones, or use {option('text_column')} to learn from its words"
         )
     return proposal
 

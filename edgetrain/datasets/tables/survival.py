@@ -35,7 +35,8 @@ def check_survival_options(options: DataOptions, model: str | None) -> None:
     event = option("event_column")
     if model not in (None, Regression.name):
         raise UsageError(
-            f"--model {model} cannot learn a time to an event: expected {event} with --model regression, or no --model"
+            f"{option('model', model)} cannot learn a time to an event: "
+            f"expected {event} with {option('model', 'regression')}, or no {option('model')}"
         )
     if len(list_texts(options.label_column)) != 1:
         raise UsageError(f"{event} needs one {option('label_column')}, with the time to the event or the last contact")
@@ -102,6 +103,9 @@ def adapt_to_survival(survey: TableSurvey, event: EventColumn) -> TableSurvey:
         UsageError: the column of events is described as an input.
     """
     if plain(event.name) in map(plain, survey.columns.names):
-        raise UsageError(f"{event.name} has the events, and is no input: expected no --bounds or --categories for it")
+        raise UsageError(
+            f"{event.name} has the events, and is no input: "
+            f"expected no {option('bounds')} or {option('categories')} for it"
+        )
     unused = tuple(name for name in survey.unused if name != event.name)
     return replace(survey, event=event, unused=unused, is_log=False)

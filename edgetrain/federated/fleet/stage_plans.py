@@ -12,6 +12,7 @@ from typing import Final
 from edgetrain import limits
 from edgetrain.common.text.durations import format_duration, parse_duration
 from edgetrain.common.text.figures import counted
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.values import whole_of
 from edgetrain.contracts.devices import RolloutDocument, StagePlan
 from edgetrain.errors import UsageError
@@ -29,8 +30,8 @@ def parse_stage_plan(
     """
     if stages is None:
         if wait is not None or needs_counts is not None:
-            given = COUNTS_OPTIONS[needs_counts].strip() if wait is None else "--wait"
-            raise UsageError(f"{given} is for a roll-out in stages: add --stages 10,50,100")
+            given = COUNTS_OPTIONS[needs_counts].strip() if wait is None else option("wait")
+            raise UsageError(f"{given} is for a roll-out in stages: add {option('stages', '10,50,100')}")
         return None
     # The command gives text such as `10,50,100`, and Python may give a sequence or a single number. All are parsed as
     # text.
@@ -41,12 +42,12 @@ def parse_stage_plan(
     # The lists are equal only if the percentages are in range, distinct and increasing.
     if percents != valid or not 1 <= len(percents) <= limits.MAX_STAGES:
         raise UsageError(
-            f"--stages is {stages!r}: expected up to {limits.MAX_STAGES} increasing percentages from 1 to 100, "
-            "such as 10,50,100"
+            f"{option('stages')} is {stages!r}: "
+            f"expected up to {limits.MAX_STAGES} increasing percentages from 1 to 100, such as 10,50,100"
         )
-    seconds = round(parse_duration("1d" if wait is None else wait, "--wait", at_least=1))
+    seconds = round(parse_duration("1d" if wait is None else wait, option("wait"), at_least=1))
     if seconds > limits.MAX_STAGE_SECONDS:
-        raise UsageError(f"--wait is {wait!r}: expected at most {format_duration(limits.MAX_STAGE_SECONDS)}")
+        raise UsageError(f"{option('wait')} is {wait!r}: expected at most {format_duration(limits.MAX_STAGE_SECONDS)}")
     return StagePlan(percents=tuple(percents), wait_seconds=seconds, needs_counts=needs_counts)
 
 

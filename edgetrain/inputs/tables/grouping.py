@@ -9,6 +9,7 @@ from itertools import pairwise
 from typing import Final
 
 from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.columns import column_entries
 from edgetrain.contracts.subgroups import MAX_GROUPS, Grouping
@@ -32,7 +33,7 @@ ON_FILES: Final = "measure it on files that have this column, with `edgetrain ev
 def parse_grouping(by: str) -> tuple[str, tuple[float, ...]]:
     """Return the column's name, and the cuts if there are any. Raises `UsageError` if they are invalid."""
     if not isinstance(by, str) or not by.strip():
-        raise UsageError(f"--by is {by!r}: expected the name of one column")
+        raise UsageError(f"{option('by')} is {by!r}: expected the name of one column")
     column, _, written = by.rpartition("=")
     if not column:
         return by, ()
@@ -41,7 +42,10 @@ def parse_grouping(by: str) -> tuple[str, tuple[float, ...]]:
     except ValueError:  # the sign is part of the column's name
         return by, ()
     if len(cuts) >= MAX_GROUPS or not all(map(math.isfinite, cuts)) or any(a >= b for a, b in pairwise(cuts)):
-        raise UsageError(f"--by {by}: expected at most {MAX_GROUPS - 1} rising numbers, as in --by age=50,65,80")
+        raise UsageError(
+            f"{option('by', by)}: "
+            f"expected at most {MAX_GROUPS - 1} rising numbers, as in {option('by', 'age=50,65,80')}"
+        )
     return column, cuts
 
 
@@ -49,7 +53,7 @@ def require_rows(spec: TaskSpec) -> None:
     """Raise `UsageError` unless the task answers once for each row of a table."""
     if spec.kind == "detection" or spec.steps or spec.masked or spec.reads_own_data:
         raise UsageError(
-            f"--by needs one answer for each row of a table, which task {spec.task} does not give: "
+            f"{option('by')} needs one answer for each row of a table, which task {spec.task} does not give: "
             "measure each group's files with `edgetrain evaluate --data`"
         )
 
@@ -69,18 +73,22 @@ def plan_grouping(spec: TaskSpec, by: str) -> Grouping:
     if entry is None:
         names = f" ({listed([entry['name'] for entry in fitting])})" if fitting else ""
         raise UsageError(
-            f"--by {by}: expected one of the numbers or categories in the `columns` of task {spec.task}{names}, "
-            f"because test sets have only the model's inputs; or {ON_FILES}"
+            f"{option('by', by)}: expected one of the numbers or categories in the `columns` of task "
+            f"{spec.task}{names}, because test sets have only the model's inputs; or {ON_FILES}"
         )
     name = entry["name"]
     if entry["kind"] == "category":
         if cuts:
-            raise UsageError(f"--by {by}: {name} has categories, and no bands: expected only its name")
+            raise UsageError(f"{option('by', by)}: {name} has categories, and no bands: expected only its name")
         if len(entry["values"]) > MAX_GROUPS:
-            raise UsageError(f"--by {by}: it has {len(entry['values']):,} categories: expected at most {MAX_GROUPS}")
+            raise UsageError(
+                f"{option('by', by)}: it has {len(entry['values']):,} categories: expected at most {MAX_GROUPS}"
+            )
         return Grouping(column=name, categories=tuple(entry["values"]))
     if not cuts and entry.get("mean") is None:
-        raise UsageError(f"--by {by}: the task has no mean of it, to choose bands by: name them, as in {name}=50,65")
+        raise UsageError(
+            f"{option('by', by)}: the task has no mean of it, to choose bands by: name them, as in {name}=50,65"
+        )
     return Grouping(column=name, cuts=cuts or _cut_around(entry["mean"], entry.get("deviation", 1.0)))
 
 

@@ -50,7 +50,7 @@ def with_classes(table: Table, place: int, classes: Classes) -> tuple[Table, Arr
         label = read_cell_text(table.columns[place][row : row + 1].tolist()[0])
         refusal = classes.refusal(label)
         if len(tags := split_tags(label)) > 1 and {*map(plain, tags)} <= {*map(plain, classes.names)}:
-            refusal += "; several in one cell need a new task, with --learn tags"
+            refusal += f"; several in one cell need a new task, with {option('learn', 'tags')}"
         raise DataFileInvalid(f"{table.where}, {table.unit} {table.lines[row]} {refusal}{table.doubt}")
     return table.drop_rows(numbers < 0, WITHOUT_LABEL), numbers[numbers >= 0]
 
@@ -165,6 +165,6 @@ def choose_label(where: str, names: Sequence[str], has_words: Callable[[int], bo
     if (words := next((name for position, name in enumerate(names[:-1]) if has_words(position)), None)) is not None:
         raise DataFileInvalid(
             f"{where}: the labels may be in the last column, {names[-1]}, or in one with words, such as {words}: "
-            "expected --label-column"
+            f"expected {option('label_column')}"
         )
     return len(names) - 1, "the last column"

@@ -119,12 +119,14 @@ def describe_wide_column(max_categories: int = MAX_CATEGORIES) -> str:
 def explain_left_out(name: str, reason: str) -> str:
     """Return why a column is no input, with the option that makes it one, if there is any."""
     if has_code(reason, "free_text", "too_many_values"):
-        return f"{reason} (use --text-column {shlex.quote(name)} to learn from its words)"
+        return f"{reason} (use {option('text_column', shlex.quote(name))} to learn from its words)"
     if has_code(reason, "mostly_different"):
-        return f"{reason} (if they are categories, name all with --categories, or use --keep-column)"
+        return (
+            f"{reason} (if they are categories, name all with {option('categories')}, or use {option('keep_column')})"
+        )
     if has_code(reason, "unusable_column", "unnamed_column"):
         return reason
-    return f"{reason} (use --keep-column to change it)"
+    return f"{reason} (use {option('keep_column')} to change it)"
 
 
 def choose_buckets(cells: int) -> int:

@@ -12,6 +12,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.text.figures import format_percent
+from edgetrain.common.text.option_words import option
 
 #: The small detector.
 PRETRAINED: Final = "mobilenet"
@@ -71,9 +72,9 @@ class ModelChoice:
 def choose(survey: Survey) -> ModelChoice:
     """Return the model that suits these images."""
     model, why = _suited(survey)
-    other = f"--model {LARGE} is slower, and can be more accurate"
+    other = f"{option('model', LARGE)} is slower, and can be more accurate"
     if model == LARGE:
-        other = f"--model {PRETRAINED} is quicker, and usually much less accurate on such images"
+        other = f"{option('model', PRETRAINED)} is quicker, and usually much less accurate on such images"
     return ModelChoice(model, f"Model {model}, because {why}. {other}.")
 
 
@@ -84,8 +85,12 @@ def keep(model: str, why: str, survey: Survey) -> ModelChoice:
     """
     suited, because = _suited(survey)
     if model == DINOV2:
-        return ModelChoice(model, f"Model {model}, because {why}. --model {suited} is much quicker, and smaller.")
-    advice = "It also suits the images" if suited == model else f"--model {suited} would suit the images better"
+        return ModelChoice(
+            model, f"Model {model}, because {why}. {option('model', suited)} is much quicker, and smaller."
+        )
+    advice = (
+        "It also suits the images" if suited == model else f"{option('model', suited)} would suit the images better"
+    )
     return ModelChoice(model, f"Model {model}, because {why}. {advice}: {because}.")
 
 

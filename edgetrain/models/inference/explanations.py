@@ -14,7 +14,7 @@ import numpy as np
 
 from edgetrain import keys
 from edgetrain.common.array_types import Array, Float64
-from edgetrain.common.text.option_words import as_flag
+from edgetrain.common.text.option_words import as_flag, option
 from edgetrain.contracts import DetectorSpec, TaskSpec
 from edgetrain.contracts.columns import column_entries
 from edgetrain.errors import UsageError
@@ -80,8 +80,9 @@ class Explainer:
         learner = create_learner(spec) if isinstance(spec, TaskSpec) and spec.is_standalone else None
         if not isinstance(spec, TaskSpec) or not isinstance(learner, ForestLearner):
             raise UsageError(
-                f"--explain is for trees and regressions, and task {interface.task} has another kind of model: "
-                "leave it out, or train a new task on a table with `--model trees` or `--model regression`"
+                f"{option('explain')} is for trees and regressions, "
+                f"and task {interface.task} has another kind of model: leave it out, or train a new task on a table "
+                f"with `{option('model', 'trees')}` or `{option('model', 'regression')}`"
             )
         self._encode = learner.encode_as_exported
         model = decode(read_file(keys.WEIGHTS_FILE))

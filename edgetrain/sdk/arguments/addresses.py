@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from edgetrain.common.options import list_types
 from edgetrain.common.reporter import choose_reporter
-from edgetrain.common.text.addresses import find_scheme, split_address
+from edgetrain.common.text.addresses import find_scheme, split_address, with_addresses
 from edgetrain.datasets.option_fields import DATA_ANNOTATIONS
 from edgetrain.datasets.options import DataOptions
 from edgetrain.sdk.data.s3_copies import S3Copies
@@ -29,6 +29,8 @@ DATA_PARAMETERS: Final = frozenset(
 #: The commands and functions that only read the folder in their parameter `model`. Others write there, or
 #: need the file next to it that says which examples have trained the model.
 READING_MODELS: Final = frozenset({"predict", "predict_in_batches"})
+#: The fields of results whose sentences may name a file of the data.
+SENTENCES: Final = ("notes", "caveats", "warnings")
 #: The endings of the file that describes a YOLO data set, whose images and labels are next to it.
 YOLO_ENDINGS: Final = (".yaml", ".yml", ".data")
 
@@ -82,12 +84,21 @@ def call_with_copies(function: Callable[..., Any], unnamed: Sequence[Any], named
             *unnamed[len(names) :],
             **{name: copied.get(name, value) for name, value in named.items()},
         )
-        return _yield_within(opened.pop_all(), result) if isinstance(result, Iterator) else result
+        return _yield_within(opened.pop_all(), result) if isinstance(result, Iterator) else _name_copies(result)
 
 
 def _yield_within(opened: ExitStack, items: Iterator[Any]) -> Iterator[Any]:
     with opened:
-        yield from items
+        yield from map(_name_copies, items)
+
+
+def _name_copies(result: Any) -> Any:
+    """Return what a call has just made, after replacing the paths of copies in its sentences by their addresses."""
+    fields = getattr(result, "__dict__", {})
+    for name in SENTENCES:
+        if isinstance(sentences := fields.get(name), list | tuple):
+            fields[name] = type(sentences)(map(with_addresses, sentences))
+    return result
 
 
 def _change_addresses(name: str, value: Any, change: Callable[[str, Any], Any]) -> Any:

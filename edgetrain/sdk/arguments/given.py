@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from typing import Any, Final
 
-from edgetrain.common.options import flag
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import Kind
 from edgetrain.datasets.formats import check_pairs
 from edgetrain.datasets.option_fields import DATA_OPTIONS, Learned
@@ -85,10 +85,10 @@ def gather_arguments(**arguments: Any) -> Given:
     if own.get("test") is not None:
         for name in ("public_test", "test_clients"):
             if name in options.given():
-                raise UsageError(f"--test cannot be combined with {flag(name)}: expected one of them")
+                raise UsageError(f"{option('test')} cannot be combined with {option(name)}: expected one of them")
         # With a `test_share`, the clients still hold out their own test sets, to which `test_last` can apply.
         if options.test_last and not options.test_share:
-            raise UsageError("--test cannot be combined with --test-last: expected one of them")
+            raise UsageError(f"{option('test')} cannot be combined with {option('test_last')}: expected one of them")
     if not isinstance(options.public_test, str | os.PathLike | None):  # a DataFrame, which is what `test` takes
         own["test"] = options.public_test
         options = replace(options, public_test=None)
@@ -115,4 +115,4 @@ def refuse_other_options(given: Given, taken: Collection[str], what: str) -> Non
     """Raise `UsageError` if a data option is set that is not `taken`. `what` says with what it cannot be combined."""
     for name in given.options.given():
         if name not in taken:
-            raise UsageError(f"{flag(name)} cannot be combined with {what}")
+            raise UsageError(f"{option(name)} cannot be combined with {what}")

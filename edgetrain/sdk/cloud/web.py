@@ -12,8 +12,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.session import Session
 
 
-# The decorator rewords the methods' errors and notes for Python's callers, so that they name arguments instead of
-# command-line options. The methods import their modules late, so that creating a `Web` loads none of them.
+# The methods import their modules late, so that creating a `Web` loads none of them.
 @word_for_python()
 class Web:
     """The files of the web app. Every method raises `NotDeployed` if the deployment has no web site."""

@@ -17,6 +17,7 @@ from typing import Any, ClassVar, Final
 
 from edgetrain import __version__, keys
 from edgetrain.common.text.folders import HIDDEN, METADATA
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import ClientData, DataIndex, SiteData
@@ -251,7 +252,7 @@ def _remark_on_tests(clients: tuple[ClientData, ...], tests: tuple[ClientData, .
     if not tests:
         remarks.state(
             "There are no metrics, because no client holds out any examples: "
-            "expected more of them, a larger --test-share, or a common test set (--test DIR)"
+            f"expected more of them, a larger {option('test_share')}, or a common test set ({option('test', 'DIR')})"
         )
         return
     for client in sorted({one.client for one in clients} - {one.client for one in tests}):

@@ -18,6 +18,7 @@ import numpy as np
 
 from edgetrain import keys
 from edgetrain.common.array_types import Array
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import CUSTOM_STRATEGY, SOURCES, ClientData, DataIndex, Encoding
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.federated import weights
@@ -74,9 +75,9 @@ def hold_out(
         raise UsageError(f"the share is {share}: expected a number above 0 and below 1")
     index = read_index(federation.data, task)
     if index.client_tests:
-        remedy = "runs use them with --evaluation-clients. For another share, import the data again"
+        remedy = f"runs use them with {option('evaluation_clients')}. For another share, import the data again"
         # "held_out" marks a data set that this function has made. Otherwise the test sets come from the import.
-        remedy += " first" if "held_out" in index.source else " with --test-share"
+        remedy += " first" if "held_out" in index.source else f" with {option('test_share')}"
         raise UsageError(f"{len(index.client_tests)} clients of task {task!r} already have a test set: {remedy}")
     # First divide each client's examples in memory, because the new id is a hash of the parts. Then store them.
     parts = []
@@ -145,7 +146,7 @@ def hold_out_for_own_models(federation: Federation, run_input: Mapping[str, Any]
     if index.test_row_clients:
         return (
             "test clients do not train, so their own models are the global one: "
-            "use --test-share to measure personal models"
+            f"use {option('test_share')} to measure personal models"
         )
     hold_out(federation, wanted.task, OWN_MODELS_SHARE, wanted.seed)
     return "each client holds out a tenth of its examples, on which its own model is measured"

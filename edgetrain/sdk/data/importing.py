@@ -94,7 +94,7 @@ def import_task(
         earlier = find_index(federation.data, task.name)
         model = None if earlier is None else earlier.source.get(MODEL)
         if model is not None:
-            progress(f"Model {model}, because an earlier import named it. --model chooses another.")
+            progress(f"Model {model}, because an earlier import named it. {option('model')} chooses another.")
         elif isinstance(split, ClientSource):
             # The source then keeps that version's model, and does not choose one from the data.
             split.earlier_version = _find_pretrained_version(federation, task.name, split.labels)

@@ -18,6 +18,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Never, Unpack
 
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.errors import DataNotFound, UsageError
 from edgetrain.notes import Note
@@ -155,7 +156,7 @@ class DataMethods:
             deployed = find_current_spec(session.federation.models, Path(str(task)).stem)
             if deployed is not None and not deployed.is_standalone:
                 reason = Note(
-                    "the deployed task has one (use --model trees to change it)",
+                    f"the deployed task has one (use {option('model', 'trees')} to change it)",
                     "deployed_solved" if deployed.is_solved else "deployed_network",
                     subject=deployed.model,
                 )

@@ -2,7 +2,7 @@
 
 This module checks the arguments, and handles the forms that `x` and `y` may have. The three methods themselves are in
 `edgetrain.tasks.partition`, and return each client's row numbers. A *head* is one output of a model with several, and
-has its own labels. `word_for_python` rewrites the commands in error messages as Python calls.
+has its own labels.
 """
 
 from collections.abc import Mapping

@@ -3,8 +3,7 @@
 `LocalDetector`, `draw` and `generate_scene` are public as `edgetrain.NAME`, and `make generate` copies their docstrings
 into docs/reference/python.md. `read_image_bytes` also serves `edgetrain detect` and detection at an endpoint.
 
-`word_for_python` rewords a class's errors, so that they advise Python calls in place of commands. `OwnImage` marks an
-image as the user's own, which may be larger than the API allows, or have another format.
+`OwnImage` marks an image as the user's own, which may be larger than the API allows, or have another format.
 """
 
 import io

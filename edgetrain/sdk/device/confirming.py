@@ -12,7 +12,7 @@ from edgetrain.migrations.folders.devices import migrate_device
 from edgetrain.sdk.wording.boundary import word_for_python
 
 
-@word_for_python("device")
+@word_for_python()
 def confirm_device(
     *,
     epsilon: float | None = None,
@@ -40,7 +40,7 @@ def confirm_device(
         lift_limit(device_folder, without_limit)
 
 
-@word_for_python("device")
+@word_for_python()
 def forget_device_training(task: str, *, folder: str | Path | None = None) -> None:
     """Start afresh: let all examples of a task count as new, so that this device has a whole test set again.
 

@@ -55,7 +55,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.arguments.keywords import PredictOptions
 
 
-@word_for_python("device")
+@word_for_python()
 class Device:
     """One task on an enrolled device: `edgetrain device run` in your program (docs/devices.md). Threads may share it.
 

@@ -1,7 +1,6 @@
 """`Deployment.feedback`: corrected images, and their review.
 
-`word_for_python` rewrites the commands in messages as Python calls. The methods import what they need when they are
-called, so that creating a `Deployment` does not load those modules.
+The methods import what they need when they are called, so that creating a `Deployment` does not load those modules.
 """
 
 from collections.abc import Sequence

@@ -6,8 +6,7 @@ directly, with the caller's AWS credentials.
 
 "Fleet" has two meanings. In `_fleet` and in local variables, it is the store of all devices. In the parameter `fleet`,
 it is a named group of devices that have enrolled with one code (`enrol` with `count`). A *client* is a device or a
-browser that has asked for training work. `word_for_python` rewords errors, so that they advise Python calls in place of
-commands.
+browser that has asked for training work.
 """
 
 from collections.abc import Sequence

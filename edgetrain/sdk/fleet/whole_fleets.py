@@ -12,6 +12,7 @@ from datetime import datetime
 from functools import partial
 
 from edgetrain import limits
+from edgetrain.common.text.option_words import option
 from edgetrain.errors import DeviceNotFound
 from edgetrain.ids import is_id
 from edgetrain.sdk.fleet.documents import RestoredDocument, RevokedDocument
@@ -63,7 +64,7 @@ def refuse_fleet(devices: DeviceStore, name: str) -> None:
     if is_fleet(devices, name):
         raise DeviceNotFound(
             f"{name} is a fleet, not a device: name one of its devices. "
-            "To suspend, restore or revoke all, add `--fleet`"
+            f"To suspend, restore or revoke all, add `{option('fleet')}`"
         )
 
 

@@ -14,6 +14,7 @@ from collections.abc import Mapping
 import numpy as np
 
 from edgetrain import keys, limits
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import FileEntry, Manifest
 from edgetrain.contracts.predictions import OnnxSpec, SelfTest
 from edgetrain.errors import ModelNotFound, UsageError
@@ -65,9 +66,9 @@ def attach_onnx(
         task = manifest.task
         version = manifest.version
         raise UsageError(
-            f"version {version} has the {keys.ONNX_FILE} of an earlier export, which answers differently "
-            f"and cannot be replaced: serve that with `edgetrain models promote {task} --version {version}`, "
-            f"or publish a new version, as by a run with --base-version {version}"
+            f"version {version} has the {keys.ONNX_FILE} of an earlier export, "
+            f"which answers differently and cannot be replaced: serve that with `edgetrain models promote {task} "
+            f"--version {version}`, or publish a new version, as by a run with {option('base_version', version)}"
         )
     if is_attached:
         # The trainer's code is at hand, so an attached model that was never measured can be measured now.

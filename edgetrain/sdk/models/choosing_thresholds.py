@@ -11,6 +11,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from edgetrain.common.text.chosen_thresholds import choose_thresholds, name_chosen_thresholds
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.contracts.probabilities import normalize_thresholds
 from edgetrain.errors import InvalidRunInput, UsageError
@@ -78,5 +79,8 @@ def _explain_unmeasured(session: Session, base: Manifest, spec: TaskSpec) -> str
         return "the data have a privacy budget"
     # The cloud does not run a task's own training code, its `trainer`, so only clients can measure such a task.
     if index is None or not index.test_examples or spec.trainer is not None:
-        return "the cloud cannot test this task: the owners of its data measure them if you add --sites or --devices"
+        return (
+            "the cloud cannot test this task: "
+            f"the owners of its data measure them if you add {option('sites')} or {option('devices')}"
+        )
     return None

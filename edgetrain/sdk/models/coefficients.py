@@ -15,6 +15,7 @@ from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.coefficients import list_cells, list_headings, mention_test
 from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.printable import FORMULA, escape_controls
 from edgetrain.contracts import Manifest, TaskSpec
@@ -112,7 +113,7 @@ def read_coefficients(model: str | Path) -> CoefficientTable:
     check_model_files(folder, (keys.SPEC_FILE, keys.WEIGHTS_FILE))
     table = tabulate_folder(StagedModel(folder, None, lambda _note: None))
     if table is None:
-        raise UsageError(f"the model in {model} has no coefficients: expected one of `--model regression`")
+        raise UsageError(f"the model in {model} has no coefficients: expected one of `{option('model', 'regression')}`")
     return CoefficientTable(table)
 
 

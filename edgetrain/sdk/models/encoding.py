@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Unpack
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.common.text.option_words import as_flag
+from edgetrain.common.text.option_words import get_words
 from edgetrain.datasets.tables.frames import convert_to_table, is_named
 from edgetrain.errors import UsageError
 from edgetrain.inputs.tables.columns import Columns
@@ -82,8 +82,7 @@ def _encode(predictor: Predictor, data: Any) -> npt.NDArray[np.float32]:
         # `alone` reads each row as it would be without the others, as a prediction does.
         return columns.encode(convert_to_table(f"the {type(data).__name__}", data), alone=True)
     encoder = predictor.encoder
-    # `as_flag` is how messages spell an option: as in a command.
-    batches = (batch for part in read_parts(encoder, data).parts for batch in encoder.encode(part.inputs, as_flag))
+    batches = (batch for part in read_parts(encoder, data).parts for batch in encoder.encode(part.inputs, get_words()))
     arrays = [
         # Examples that are not an array yet, such as images, are decoded one by one.
         batch.x if isinstance(batch.x, np.ndarray) else np.stack([batch.x[row] for row in range(len(batch))])

@@ -18,6 +18,7 @@ from typing import Any
 
 from edgetrain import keys
 from edgetrain.common.quiet import quiet
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import Lineage, Manifest, TaskSpec
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.contracts.lineage import Epsilons
@@ -142,7 +143,8 @@ def _choose_task(name: str) -> str:
     """Return the name, after checking that it is valid, and not the one reserved for the pretrained detectors."""
     if not is_id(name) or name == PRETRAINED_TASK:
         raise UsageError(
-            f"a simulation cannot become a version of task {name!r}: choose a name with --task, such as --task my_model"
+            f"a simulation cannot become a version of task {name!r}: "
+            f"choose a name with {option('task')}, such as {option('task', 'my_model')}"
         )
     return name
 

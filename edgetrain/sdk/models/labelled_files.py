@@ -13,9 +13,9 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.options import flag
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_groups import MEASURING
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import SOURCES, TaskSpec
 from edgetrain.datasets.formats import check_kind_options
@@ -126,7 +126,7 @@ def _keep_column(folder: Folder, spec: TaskSpec, column: str) -> Folder:
     task = make_reader_task(spec)
     if folder.choose_kind(task) is not TABLES:
         raise UsageError(
-            f"--by needs examples that are rows of a table, which those of task {spec.task} are not: "
+            f"{option('by')} needs examples that are rows of a table, which those of task {spec.task} are not: "
             "measure each group's files by themselves"
         )
     options = replace(folder.options, tables=replace(folder.options.tables, group_column=column))
@@ -146,7 +146,7 @@ def read_own_data(program: SelfTrainingProgram, data: LabelledLike) -> LabelledE
     """Return the examples that a trainer's `read` finds in a folder."""
     spec = program.spec
     if not isinstance(data, str | PathLike):
-        raise UsageError(f"task {spec.task} reads its own data: expected --data with the folder for its read")
+        raise UsageError(f"task {spec.task} reads its own data: expected {option('data')} with the folder for its read")
     examples = read_own(program, from_home(data), Reader(OWNER), NO_HOLD_OUT, may_be_empty=True)
     tested = examples.test_x if len(examples.test_x) else examples.x
     if not len(tested):
@@ -257,7 +257,9 @@ def _open(data: LabelledLike, task: Task) -> Folder:
         )
     in_memory, options = merge_options(data, {})
     if unused := [name for name in options.given() if name not in (*list_formats(), "files", *MEASURING)]:
-        raise UsageError(f"{flag(unused[0])} is for an import: leave it out, since all examples are measured together")
+        raise UsageError(
+            f"{option(unused[0])} is for an import: leave it out, since all examples are measured together"
+        )
     frames = name_parts(in_memory)
     if in_memory is not None:
         if not frames or not all(map(is_frame, frames.values())):

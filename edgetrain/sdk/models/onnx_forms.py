@@ -10,6 +10,7 @@ because they need optional packages.
 from edgetrain import keys
 from edgetrain.common.quiet import quiet
 from edgetrain.common.random_state import random_state_kept
+from edgetrain.common.text.option_words import option
 from edgetrain.common.whole_files import write_files
 from edgetrain.errors import UsageError
 from edgetrain.inputs.tables.columns import Columns
@@ -59,8 +60,8 @@ def _choose_columns(model: StagedModel, *, by_column: bool | None) -> Columns | 
     columns = find_input_columns(model.spec)
     if by_column and columns is None:
         raise UsageError(
-            f"--columns is for a model of a table, and task {model.spec.task} has no columns: leave it out, and see "
-            f"{keys.USAGE_FILE} for the numbers of its `input`"
+            f"{option('columns')} is for a model of a table, and task {model.spec.task} has no columns: "
+            f"leave it out, and see {keys.USAGE_FILE} for the numbers of its `input`"
         )
     if by_column is None and model.frozen is None:  # it has no `predict` whose answers a graph could give
         return None

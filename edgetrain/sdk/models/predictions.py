@@ -31,7 +31,7 @@ from edgetrain.common.quiet import quiet
 from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.common.text.figures import counted
 from edgetrain.common.text.names import listed
-from edgetrain.common.text.option_words import as_flag
+from edgetrain.common.text.option_words import get_words, option
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.printable import FORMULA, cut_long_lists, escape_controls, shortened
 from edgetrain.contracts import Kind
@@ -258,7 +258,6 @@ class Predictions(ArrayOperations):
                 yield [*place, step, *predicted, *(f"{value:.7g}" for value in values)]
 
 
-# Messages name the options of commands. The decorator rewords them as the calls and keywords of Python.
 @word_for_python()
 def predict(
     model: str | Path,
@@ -301,7 +300,7 @@ def predict_in_batches(
     # Only a device's folder gives a version.
     if explain:
         raise UsageError(
-            f"--explain needs a model's weights, which the device in {model} does not install: "
+            f"{option('explain')} needs a model's weights, which the device in {model} does not install: "
             "leave it out, or explain the folder of `edgetrain models download`"
         )
     return _predict_as_device(predictor, folder, version, rows, thresholds)
@@ -472,8 +471,8 @@ def answer_in_batches(
     interface = encoder.interface
     has_class = interface.kind == "classification" and not interface.steps
     # Faults in short tables and in arrays show here, before the first answer. Longer input is read as its batches are
-    # consumed. With `as_flag`, messages name options as a command does.
-    encoded = [encoder.encode(part.inputs, as_flag) for part in parts.parts]
+    # consumed.
+    encoded = [encoder.encode(part.inputs, get_words()) for part in parts.parts]
     # Each batch is held back until the next one exists, because the last one gets the notes on the whole input.
     held: Predictions | None = None
     outliers: tuple[Outliers, ...] = ()

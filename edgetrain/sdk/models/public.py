@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Literal, Unpack
 
 from edgetrain import keys
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.deployment.naming import DEPLOY_ENDPOINTS
 from edgetrain.errors import NotDeployed, UsageError
@@ -335,7 +336,7 @@ class Models:
             return import_simulation(self._session, from_home(model), task)
         if task is not None:
             raise UsageError(
-                f"--task is for a saved simulation, and {model} is a version of task objects: leave it out"
+                f"{option('task')} is for a saved simulation, and {model} is a version of task objects: leave it out"
             )
         session = self._session
         if model == "ssd-mobilenet-v2":
@@ -470,9 +471,11 @@ class Models:
 
         plan = parse_stage_plan(stages, wait, needs_counts=needs_counts)
         if plan is not None and percent is not None:
-            raise UsageError("--percent and --stages exclude each other: give the percentage as the last stage")
+            raise UsageError(
+                f"{option('percent')} and {option('stages')} exclude each other: give the percentage as the last stage"
+            )
         if plan is None and follow:
-            raise UsageError("--follow is for a roll-out in stages: add --stages 10,50,100")
+            raise UsageError(f"{option('follow')} is for a roll-out in stages: add {option('stages', '10,50,100')}")
         percent = 100 if percent is None else percent
         if not isinstance(percent, int) or not 1 <= percent <= 100:
             raise UsageError(f'percent is {percent!r}: expected 1 to 100, as in rollout("detection", 2, percent=10)')
@@ -591,7 +594,7 @@ def _ask(confirm: "Callable[[Comparison], bool | None] | None", comparison: "Com
 def _require_passing(manifest: "Manifest", decision: "Decision") -> None:
     """Raise `UsageError` unless the gate lets the version go live."""
     if not decision.is_good_enough:
-        raise UsageError(f"version {manifest.version} is not deployed without --force: {decision.why}")
+        raise UsageError(f"version {manifest.version} is not deployed without {option('force')}: {decision.why}")
 
 
 def _omit_change(warning: str | None, comparison: "Comparison | None") -> str | None:

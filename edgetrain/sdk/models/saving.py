@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final, Literal, get_args
 from edgetrain import keys
 from edgetrain.common.quiet import quiet
 from edgetrain.common.random_state import random_state_kept
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import FileEntry, TaskSpec
 from edgetrain.contracts.learners import describe_missing_network
 from edgetrain.contracts.trainers import without_keras, without_onnx
@@ -66,7 +67,7 @@ class Format:
                 "leave them out, or choose int8"
             )
         if self.columns and self.name != "onnx":
-            raise UsageError(f"--columns is for the format onnx, and the format is {self.name}: choose onnx")
+            raise UsageError(f"{option('columns')} is for the format onnx, and the format is {self.name}: choose onnx")
 
 
 @dataclass(frozen=True)
@@ -219,9 +220,11 @@ def _export_with_trainer(
     if wanted.name == "keras":
         raise UsageError(without_keras(name))
     if wanted.columns:
-        raise UsageError(f"task {name} has its own trainer, whose export decides the inputs: --columns cannot be used")
+        raise UsageError(
+            f"task {name} has its own trainer, whose export decides the inputs: {option('columns')} cannot be used"
+        )
     if trainer is not None:
         return trainer.stage(model.weights, model.folder, folder, needs_onnx=wanted.name == "onnx")
     if wanted.name == "onnx" and not (model.folder / keys.ONNX_SPEC_FILE).is_file():
-        raise UsageError(without_onnx(f"task {name}", "name its file with --task FILE"))
+        raise UsageError(without_onnx(f"task {name}", f"name its file with {option('task', 'FILE')}"))
     return None

@@ -17,6 +17,7 @@ from edgetrain.common.array_types import Float32
 from edgetrain.common.pieces import sha256_of_file
 from edgetrain.common.quiet import quiet
 from edgetrain.common.random_state import random_state_kept
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import FileEntry, Manifest, TaskSpec
 from edgetrain.errors import TaskInvalid, TaskNotFound, UsageError
 from edgetrain.federated.weights import decode_as_views
@@ -95,7 +96,7 @@ class StagedModel:
             except NeedsCode as reason:
                 refusal = f"task {self.spec.task} cannot be converted without its code, because {reason}"
                 if task_error is None:
-                    raise UsageError(f"{refusal}: name its file with --task FILE") from reason
+                    raise UsageError(f"{refusal}: name its file with {option('task', 'FILE')}") from reason
                 # The error keeps the class of the task's own failure, and gives both reasons.
                 raise type(task_error)(f"{refusal}, and {task_error}") from task_error
         # A task that is merely missing here gets no note. One that exists, but is invalid or has changed, gets one.

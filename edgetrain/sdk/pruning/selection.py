@@ -10,6 +10,7 @@ from datetime import datetime, timedelta
 from math import inf
 from typing import Final, get_args
 
+from edgetrain.common.text.option_words import option
 from edgetrain.errors import UsageError
 from edgetrain.notes import Note
 from edgetrain.sdk.pruning.documents import Kind
@@ -77,16 +78,21 @@ class Selection:
     def __post_init__(self) -> None:
         has_limit = self.older_than is not None or self.keep is not None
         if self.runs and (has_limit or self.only != KINDS):
-            raise UsageError("--run names what to delete: expected no --older-than, --keep or --only with it")
+            raise UsageError(
+                f"{option('run')} names what to delete: "
+                f"expected no {option('older_than')}, {option('keep')} or {option('only')} with it"
+            )
         if STRAY_FILES in self.only:
             if has_limit or set(self.only) != {STRAY_FILES}:
                 raise UsageError(
-                    f"--only {STRAY_FILES} deletes all of them: expected no --older-than, --keep or other kind"
+                    f"{option('only', STRAY_FILES)} deletes all of them: "
+                    f"expected no {option('older_than')}, {option('keep')} or other kind"
                 )
             return
         if not self.runs and not has_limit:
             raise UsageError(
-                "expected an age (--older-than DAYS), a number to keep (--keep N), or both; or else a run (--run ID)"
+                f"expected an age ({option('older_than', 'DAYS')}), a number to keep ({option('keep', 'N')}), "
+                f"or both; or else a run ({option('run', 'ID')})"
             )
         if self.older_than is not None and not (type(self.older_than) in (int, float) and 0 <= self.older_than < inf):
             raise UsageError(f"the age is {self.older_than!r}: expected a number of days from 0")

@@ -18,6 +18,7 @@ from botocore.exceptions import ClientError
 
 from edgetrain import keys
 from edgetrain.common.text.chosen_thresholds import name_chosen_thresholds
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.turnout import describe_missing
 from edgetrain.contracts import Manifest, ProgramPointer, TaskSpec
@@ -73,7 +74,9 @@ def evaluate_versions(
     if not is_valid or len(numbers) not in (1, 2) or len(set(numbers)) < len(numbers):
         raise UsageError(f"version is {version!r}: expected one version, or two different ones to compare")
     if data is not None and where.get("force"):
-        raise UsageError("files of this machine are measured without --force, because no result is published")
+        raise UsageError(
+            f"files of this machine are measured without {option('force')}, because no result is published"
+        )
     if data is not None and where:
         raise UsageError(
             f"files of this machine cannot be combined with {next(iter(where))}: expected one place to measure"
@@ -127,7 +130,9 @@ def _choose_training_sites(session: Session, manifest: Manifest) -> dict[str, li
     """Return the `sites` of a run's input for those that have trained a version, if any have."""
     if not (sites := [*manifest.lineage.sites]):
         return {}
-    session.reporter.note(f"Task {manifest.task} has no imported data, so the run asks {', '.join(sites)} (--sites).")
+    session.reporter.note(
+        f"Task {manifest.task} has no imported data, so the run asks {', '.join(sites)} ({option('sites')})."
+    )
     return {"sites": sites}
 
 

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from edgetrain.common.options import FOREIGN_KEYWORDS, suggest_keyword
 from edgetrain.common.text.json_reading import name_of, read_json
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.values import number_of, share_of
 from edgetrain.datasets.option_fields import DATA_OPTIONS
 from edgetrain.errors import InvalidRunInput, UsageError
@@ -77,7 +78,7 @@ def compose(
     if task is not None:
         run_input["task"] = read_task_name(task)
     if "task" not in run_input:
-        raise UsageError("the task is missing: expected --task, or --input FILE with a field `task`")
+        raise UsageError(f"the task is missing: expected {option('task')}, or --input FILE with a field `task`")
     given = {name: _plain(value) for name, value in options.items() if value is not None}
     # The option `set` has values for the settings that a user's trainer declares as tunable.
     tunable_values = _parse_own_values(given.pop("set", {}))
@@ -149,7 +150,9 @@ def _parse_own_values(given: Any) -> dict[str, Any]:
     for text in given if isinstance(given, list) else [given]:
         name, equals, value = (part.strip() for part in str(text).partition("="))
         if not equals or name in values:
-            raise InvalidRunInput(f"--set has {text!r}: expected NAME=VALUE, such as dropout=0.2, and each name once")
+            raise InvalidRunInput(
+                f"{option('set')} has {text!r}: expected NAME=VALUE, such as dropout=0.2, and each name once"
+            )
         values[name] = value
     return values
 
@@ -211,7 +214,9 @@ def parse_target(text: str | None, task: str | None = None) -> dict[str, Any] | 
     metric, _, typed = text.rpartition("=")
     value = share_of(typed)
     if value is None:
-        raise UsageError(f"--target is {text!r}: expected METRIC=VALUE, such as accuracy=0.95 or accuracy=95%")
+        raise UsageError(
+            f"{option('target')} is {text!r}: expected METRIC=VALUE, such as accuracy=0.95 or accuracy=95%"
+        )
     return {"metric": metric.strip() or _first_metric(task), "value": value}
 
 

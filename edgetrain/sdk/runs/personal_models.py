@@ -15,6 +15,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from edgetrain import limits
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import ClientSettings, CountedUpdate, Manifest, TaskSpec
 from edgetrain.errors import ClientStateMissing, UsageError
 from edgetrain.federated.strategies.client import Tensors
@@ -90,8 +91,8 @@ class PersonalModels:
         client_side = create_client_side(self.settings, self.code) if self.settings.is_personal else None
         if client_side is None and self.step is None:
             raise UsageError(
-                f"run {self.run_id} has no models of single clients: expected a run with --personal, "
-                "ditto or local layers"
+                f"run {self.run_id} has no models of single clients: "
+                f"expected a run with {option('personal')}, ditto or local layers"
             )
         if client not in self.clients:
             some = ", ".join(list(self.clients)[:5])

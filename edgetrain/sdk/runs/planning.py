@@ -18,6 +18,7 @@ from botocore.exceptions import ClientError
 
 from edgetrain import keys
 from edgetrain.common.quiet import quiet
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import RunRecord
 from edgetrain.contracts.estimates import PlanDocument
 from edgetrain.errors import UsageError
@@ -115,7 +116,7 @@ def describe_resumption(federation: Federation, run_id: str | None) -> tuple[str
         return ()
     return (
         f"Run {run_id} has no minimum of examples for each threshold, so the model of each of its rounds can show "
-        "single examples' values to all its clients. A new run does not, also with --base-version.",
+        f"single examples' values to all its clients. A new run does not, also with {option('base_version')}.",
     )
 
 

@@ -2,7 +2,7 @@
 
 Step Functions does the work. A handle only knows the execution, and reads its state from the cloud at each call.
 
-`word_for_python` rewords a class's errors and notes for Python users, so that `--rounds 5` becomes `rounds=5`. The
+`word_for_python` makes a class's errors and notes name `rounds=5` for Python users, and not `--rounds 5`. The
 session's `federation` gives access to the deployment's buckets, table and state machine, and its `reporter` shows notes
 and progress. Methods import what they need when they run, which keeps importing this module cheap. A *trainer* is a
 task's own training code, which is also needed to export its model.

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from edgetrain import keys
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import DataIndex
 from edgetrain.errors import InvalidRunInput, NotDeployed
 from edgetrain.sdk.session import Session
@@ -51,7 +52,9 @@ def check_reachable(session: Session, run_input: Mapping[str, Any], *, require_e
     if require_enrolled:
         # `edgetrain federate --detach` turns `require_enrolled` off. An evaluation always sets it, so it gets no such
         # advice.
-        later = "" if wanted.is_evaluation else ", or start the run with --detach and enrol them while it waits"
+        later = (
+            "" if wanted.is_evaluation else f", or start the run with {option('detach')} and enrol them while it waits"
+        )
         raise InvalidRunInput(f"{lack}: {ENROL}{later}")
     # `lack` begins with "a round needs", and gets a capital here. Without any sign of a device, the state machine waits
     # for half of `device_wait_seconds`, rounded up.

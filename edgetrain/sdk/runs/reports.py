@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from edgetrain import keys
+from edgetrain.common.text.option_words import option
 from edgetrain.errors import UsageError
 from edgetrain.ids import is_id
 from edgetrain.sdk.cloud.federation import Federation
@@ -46,7 +47,7 @@ def write_page(federation: Federation, run_ids: Sequence[str], *, with_examples:
     if len(run_ids) > MAX_RUNS:
         raise UsageError(f"{len(run_ids)} runs are too many for one report: expected at most {MAX_RUNS}")
     if with_examples and len(run_ids) > 1:
-        raise UsageError("a comparison of runs shows no examples: expected one run, or no --with-examples")
+        raise UsageError(f"a comparison of runs shows no examples: expected one run, or no {option('with_examples')}")
     facts = [run_facts(federation, run_id) for run_id in run_ids]
     if len(facts) > 1:
         return comparison(facts)

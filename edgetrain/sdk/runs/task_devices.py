@@ -19,6 +19,7 @@ from botocore.exceptions import ClientError
 
 from edgetrain import keys, limits
 from edgetrain.common.text.figures import counted
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import RunInput, RunRecord
 from edgetrain.sdk.runs.inputs import WantedRun
 from edgetrain.sdk.session import Session
@@ -51,7 +52,8 @@ def use_task_devices(session: Session, wanted: WantedRun) -> WantedRun:
         # The input names no clients, and the task has no imported data.
         if devices := _count_devices(session, parsed):
             session.reporter.note(
-                f"Task {parsed.task} has no imported data, so the run asks {counted(devices, 'device')} (--devices)."
+                f"Task {parsed.task} has no imported data, "
+                f"so the run asks {counted(devices, 'device')} ({option('devices')})."
             )
     else:
         devices = 0

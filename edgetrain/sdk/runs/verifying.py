@@ -11,6 +11,7 @@ from functools import partial
 from pathlib import Path
 
 from edgetrain import keys
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.errors import RunNotFound, UsageError
 from edgetrain.ids import is_id
@@ -64,5 +65,5 @@ def _require_copy(given: str | Path | None, bucket: str, code: bytes) -> None:
     key = keys.strategy_file(hashlib.sha256(code).hexdigest())
     raise UsageError(
         f"the run has a custom strategy, which would be executed with your rights, and {lack}: "
-        f"download and read s3://{bucket}/{key}, and name that file with --allow-code"
+        f"download and read s3://{bucket}/{key}, and name that file with {option('allow_code')}"
     )

@@ -119,9 +119,9 @@ def remove_schedule(session: Session, task: str, *, is_evaluation: bool) -> None
     """Remove a task's schedule, and stop its attempt. `is_evaluation` chooses the one that only measures."""
     store = connect_schedules(session)
     outputs = read_outputs(session.connection)
-    name = choose_schedule(store, task, is_evaluation=is_evaluation)
+    chosen = choose_schedule(store, task, is_evaluation=is_evaluation)
     with session.record("RemoveSchedule", task=task):
-        schedule = change_schedule(store, task, name, lambda _: {"is_removed": True, "rollout": None})
+        schedule = change_schedule(store, task, chosen, lambda _: {"is_removed": True, "rollout": None})
     # The schedule has no `rollout` now, so this withdraws its permission to roll out.
     allow_rollouts(session.federation.models, schedule)
     # With an attempt in progress, the row stays until a tick has charged that attempt's cost.

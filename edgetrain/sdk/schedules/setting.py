@@ -10,6 +10,7 @@ from datetime import datetime, timedelta
 from functools import partial
 from typing import Any
 
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import TrainingInput
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import ScheduleEntry
@@ -113,8 +114,8 @@ def _check_deployment(session: Session, wanted: WantedSchedule) -> Mapping[str, 
         require(outputs, ["RunSchedulesFunction"], "the stack EdgetrainEdge, which runs schedules, is", connection)
     if wanted.rollout is not None and outputs["SchedulesRollOut"] == "no":
         raise UsageError(
-            "--stages: this deployment lets no function sign roll-outs (api_rollouts=no): leave it out, and run "
-            "`edgetrain models rollout --stages` after a promotion"
+            f"{option('stages')}: this deployment lets no function sign roll-outs (api_rollouts=no): "
+            "leave it out, and run `edgetrain models rollout --stages` after a promotion"
         )
     return outputs
 
@@ -123,9 +124,11 @@ def _check_training(session: Session, wanted: WantedSchedule, outputs: Mapping[s
     """Return the input of a central training, after uploading its task."""
     # The loop raises for the first option that a central training does not have.
     for name in sorted(wanted.options.keys() - TrainingInput.model_fields.keys()):
-        raise UsageError(f"{name_option(name)} is for federated runs: leave out that option, or --central")
+        raise UsageError(f"{name_option(name)} is for federated runs: leave out that option, or {option('central')}")
     if wanted.total_epsilon is not None:
-        raise UsageError("--total-epsilon: expected none with --central, which has no differential privacy")
+        raise UsageError(
+            f"{option('total_epsilon')}: expected none with {option('central')}, which has no differential privacy"
+        )
     # This is `session.federation`, after a check that the task exists. `prepare_job` takes a function because it
     # connects only if it has to, and returns the task's name.
     federation = session.open_federation(wanted.task)
@@ -137,12 +140,14 @@ def _check_training(session: Session, wanted: WantedSchedule, outputs: Mapping[s
     refuse_without_privacy(federation.state_table.privacy_budget(task), INSTEAD_OF_CENTRAL)
     # `pictures` is set only for a detector's data.
     if training.min_feedback is not None and index.pictures is None:
-        raise UsageError(f"--min-feedback: task {task!r} is no detector, so it gets no feedback: leave it out")
+        raise UsageError(
+            f"{option('min_feedback')}: task {task!r} is no detector, so it gets no feedback: leave it out"
+        )
     least = budgets.price_job(training.instance_type or outputs["TrainingInstanceType"], budgets.MIN_JOB_SECONDS)
     if wanted.monthly_dollars < least:
         raise UsageError(
-            f"--monthly-dollars is {wanted.monthly_dollars:g}: expected more than {least:.3f}, "
-            "which one training job may cost"
+            f"{option('monthly_dollars')} is {wanted.monthly_dollars:g}: "
+            f"expected more than {least:.3f}, which one training job may cost"
         )
     return training.model_dump(mode="json", exclude_unset=True)
 
@@ -150,7 +155,7 @@ def _check_training(session: Session, wanted: WantedSchedule, outputs: Mapping[s
 def _check_run(session: Session, wanted: WantedSchedule) -> dict[str, Any]:
     """Return the input of the schedule's runs, after storing what it refers to and checking it as StartRun would."""
     if "min_feedback" in wanted.options:
-        raise UsageError("--min-feedback is for central training: add --central")
+        raise UsageError(f"{option('min_feedback')} is for central training: add {option('central')}")
     federation = session.federation
     # `consent` has `accept_interface_change`, if it was given: the user's permission to promote a version with other
     # inputs or answers. Each attempt decides on that and on `promote`, so both are left out of the checks. The consent

@@ -18,6 +18,7 @@ from typing import NamedTuple
 
 from edgetrain import limits
 from edgetrain.common.temporary_folder import TemporaryFolder
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import RunRecord
 from edgetrain.contracts.personal_choice import Choice
 from edgetrain.errors import DataNotFound
@@ -130,7 +131,7 @@ class LocalStep:
         if self._stores.data.find(member.key) is None:
             raise DataNotFound(
                 f"the examples of client {client!r} in run {self._run.run_id} were deleted, "
-                "and its personal model is made from them: start a new run with --personal"
+                f"and its personal model is made from them: start a new run with {option('personal')}"
             )
 
 

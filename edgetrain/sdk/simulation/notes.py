@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import DataIndex, TaskSpec
 from edgetrain.contracts.metrics import metric_of
 from edgetrain.contracts.verdicts import Verdict
@@ -60,7 +61,7 @@ def list_closing_notes(result: Result, task: Task, spec: TaskSpec, index: DataIn
     interval = verdict.assessment.intervals.get(metric)
     # `worsening(a, b)` is positive if a is worse than b, whichever direction is better for the metric.
     if interval and earlier is not None and all(metric_of(metric).worsening(earlier, end) > 0 for end in interval):
-        yield "The last rounds still improved the model clearly, so more --rounds may help."
+        yield f"The last rounds still improved the model clearly, so more {option('rounds')} may help."
 
 
 def _is_weak(verdict: Verdict) -> bool:
@@ -71,8 +72,8 @@ def _is_weak(verdict: Verdict) -> bool:
 def _advise_wide_columns(task: Task) -> Iterator[str]:
     """Yield how to use the columns that a generated network has left out for their many categories."""
     if names := TaskData(task).list_wide_columns():
-        kept = " ".join(f"--keep-column {shlex.quote(name)}" for name in names)
+        kept = " ".join(option("keep_column", shlex.quote(name)) for name in names)
         yield (
             f"The network does not see {listed(names)}, because of too many categories. "
-            f"A task with a new name may do better with `{kept}`, or with `--model trees`."
+            f"A task with a new name may do better with `{kept}`, or with `{option('model', 'trees')}`."
         )

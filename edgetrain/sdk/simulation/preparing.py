@@ -18,6 +18,7 @@ from edgetrain.common.phases import showing_progress
 from edgetrain.common.random_state import random_state_kept
 from edgetrain.common.reporter import Reporter
 from edgetrain.common.temporary_folder import TemporaryFolder
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import DataIndex, RunInput
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
@@ -262,5 +263,5 @@ def _warn_of_size(folder: Path, run: CheckedRun, reporter: Reporter) -> None:
     if size > MAX_SILENT_BYTES:
         reporter.note(
             f"Warning: {folder} will take about {round(size / 1e6, -1):,.0f} MB, with every update of every round. "
-            "--save keeps only the model, the history and the report."
+            f"{option('save')} keeps only the model, the history and the report."
         )

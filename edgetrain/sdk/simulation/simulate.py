@@ -34,7 +34,7 @@ from edgetrain.server.validation.combinations import find_network_reason
 from localcloud.system import allow_many_files
 
 
-# The decorator rewords errors and notes, so that they name arguments (`rounds=5`) and not options (`--rounds 5`).
+# The decorator makes errors and notes name arguments (`rounds=5`) and not options (`--rounds 5`).
 @word_for_python()
 def simulate(
     task: TaskLike,

@@ -12,6 +12,7 @@ from datetime import UTC, datetime
 from typing import Final
 
 from edgetrain.common.array_types import Int64
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import (
     KeeperTerms,
     Masks,
@@ -57,10 +58,13 @@ def choose_sites(
     if not named and not members:
         raise SiteInvalid(
             f"the sites that offer task {task} were not invited for it: "
-            f"name them with --sites {','.join(joined)}, or invite them"
+            f"name them with {option('sites', ','.join(joined))}, or invite them"
         )
     if not named and (offering := [name for name in joined if name not in members]):
-        note(f"Not asked, because they offer task {task} without an invitation: {', '.join(offering)}. Use --sites.")
+        note(
+            f"Not asked, because they offer task {task} without an invitation: {', '.join(offering)}. "
+            f"Use {option('sites')}."
+        )
     # If all sites are suspended, all are chosen, so that the error below names the cause.
     chosen = named or [name for name in members if joined[name].suspended_at is None] or members
     if suspended := [name for name in chosen if joined[name].suspended_at is not None]:
@@ -190,7 +194,9 @@ class Questions:
         # `failure` is an error's name and its sentence. The sentence is written for runs, whose option has another
         # name.
         if failed := by_cause(
-            (one.site, one.failure[1].replace("--device-wait", "--wait")) for one in outcomes if one.failure is not None
+            (one.site, one.failure[1].replace("--device-wait", option("wait")))
+            for one in outcomes
+            if one.failure is not None
         ):
             # With this refusal, a site's policy does not let it share statistics.
             if any(one.result is not None and one.result.refusal == "shares" for one in outcomes):
@@ -199,7 +205,7 @@ class Questions:
             if any(one.result is not None and one.result.refusal in ("subset", "difference") for one in outcomes):
                 raise SitesFailed(f"not all sites have answered: {failed}")
             others = (
-                ", or name the others with --sites"
+                f", or name the others with {option('sites')}"
                 if self._peers is None
                 else ": peers have no sum without all of them"
             )
@@ -208,4 +214,6 @@ class Questions:
 
     def _require(self, answered: Collection[str]) -> None:
         if invalid := [site for site in self._sites if site not in answered]:
-            raise SitesFailed(f"the answer of {', '.join(invalid)} is invalid: name the other sites with --sites")
+            raise SitesFailed(
+                f"the answer of {', '.join(invalid)} is invalid: name the other sites with {option('sites')}"
+            )

@@ -36,6 +36,7 @@ from edgetrain.clients.site.plain_words import describe_uncovered, exact_count_w
 from edgetrain.clients.site.unrecorded import search_log
 from edgetrain.common.cores import cores_of_function, usable_cores
 from edgetrain.common.text.folders import files_below
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import Invitation, SiteColumns, SitePolicy, TaskPolicy, TaskSpec
 from edgetrain.contracts.sites.divisions import UnrecordedTraining
 from edgetrain.contracts.tunable import describe_tunable
@@ -144,7 +145,7 @@ def check_task(
     else:
         unread = (
             "The data were not read, because the task's code does that: "
-            f"allow it, and repeat this with --code {spec.trainer.file}"
+            f"allow it, and repeat this with {option('code', spec.trainer.file)}"
         )
     if spec is not None and spec.counts_own_data:
         notes.insert(0, COUNTED_LATER)

@@ -14,6 +14,7 @@ from datetime import datetime
 from pathlib import Path
 
 from edgetrain.clients.site.policy_file import check_epsilon
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import Invitation, InvitedTask
 from edgetrain.errors import NotDeployed, UsageError
@@ -76,7 +77,8 @@ def invite(
         account = joined.account
     elif server == (account is not None):
         raise UsageError(
-            "expected either the site's AWS account (--account 111122223333), or --server for a site on a server"
+            f"expected either the site's AWS account ({option('account', '111122223333')}), "
+            f"or {option('server')} for a site on a server"
         )
     names = [task.name if isinstance(task, Task) else read_task_name(format_task_argument(task)) for task in tasks]
     # This checks the arguments, and returns the account's number.

@@ -33,6 +33,7 @@ from edgetrain.clients.site.policy_file import (
     write_further_tasks,
 )
 from edgetrain.common.entrances import is_command_running
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.whole_files import OWNER_ONLY, describe_write_error, replace_file, save_file, stage_file
 from edgetrain.contracts import Invitation, SitePolicy
@@ -156,7 +157,7 @@ def _add_further_tasks(
     if epsilon is not None and not callable(epsilon) and epsilon != (budget or False):
         raise SiteInvalid(
             f"all tasks share the site's privacy budget, which is {budget or 'none'}: "
-            f"leave out --epsilon, or change max_example_epsilon in {file}"
+            f"leave out {option('epsilon')}, or change max_example_epsilon in {file}"
         )
     further = [task for task in invitation.tasks if task not in policy.tasks]
     if not further:
@@ -245,7 +246,7 @@ def _lacks_choice() -> SiteInvalid:
 
 
 def _exists(file: Path) -> SiteInvalid:
-    return SiteInvalid(f"{file} exists already: edit it, or choose another file with --policy")
+    return SiteInvalid(f"{file} exists already: edit it, or choose another file with {option('policy')}")
 
 
 def _data_key(policy: SitePolicy, data_dir: Path, say: Callable[[str], None]) -> str | list[str] | None:

@@ -14,6 +14,7 @@ from typing import Final
 
 from edgetrain import keys
 from edgetrain.common.reporter import Reporter
+from edgetrain.common.text.option_words import option
 from edgetrain.common.whole_files import write_files
 from edgetrain.contracts import TaskSpec
 from edgetrain.errors import UsageError
@@ -48,7 +49,9 @@ def save_site_model(
         UsageError: `shared` has another model, or `folder` cannot be written.
     """
     if isinstance(shared, Path) and shared.resolve() == folder.resolve():
-        raise UsageError(f"saving would replace the shared model in {shared}: expected another folder for --save")
+        raise UsageError(
+            f"saving would replace the shared model in {shared}: expected another folder for {option('save')}"
+        )
     body = store.get(keys.own_model(site, run_id))
     site_weights = decode(body)
     spec = find_record(store, keys.own_model_spec(site, run_id), TaskSpec)
@@ -61,7 +64,7 @@ def save_site_model(
         if not _fits(model, site_weights, spec):
             raise UsageError(
                 f"the shared model is one of task {model.spec.task} that does not fit the site's: "
-                f"expected, as --shared, the folder of the version that run {run_id} has published"
+                f"expected, as {option('shared')}, the folder of the version that run {run_id} has published"
             )
         return site_weights
 

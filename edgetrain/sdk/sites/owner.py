@@ -31,6 +31,7 @@ from edgetrain.clients.site.plain_words import SUMS, describe_uncovered
 from edgetrain.clients.site.policy_file import POLICY_FILE, check_addressee, check_current, read_invitation, read_policy
 from edgetrain.common.cores import check_cores
 from edgetrain.common.reporter import Reporter, choose_reporter
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.whole_files import save_file
 from edgetrain.contracts import AuditRecord, Invitation, InvitedTask, SitePolicy, SiteStep, TaskSpec
@@ -59,7 +60,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.sites.shared_model import SharedDownload
 
 
-@word_for_python("site")
+@word_for_python(copies_data=False)
 class Site:
     """A site as its owner sees it (docs/sites.md). `edgetrain.new_site` and `edgetrain.open_site` return it.
 
@@ -298,7 +299,7 @@ class Site:
         chosen = task or (next(iter(tasks)) if len(tasks) == 1 else None)
         if chosen is None or chosen not in tasks:
             fault = "the policy has several tasks" if task is None else f"the task is {task!r}"
-            raise SiteInvalid(f"{fault}: expected one of {', '.join(tasks)} (--task)")
+            raise SiteInvalid(f"{fault}: expected one of {', '.join(tasks)} ({option('task')})")
         # The phases are: find the program, show and add what the policy lacks for it, and store the approval.
         if program is None and (last := find_last_approval(self._home.store, chosen)) is not None:
             # The owner may approve again what `check` has shown, to add a share.
@@ -461,9 +462,13 @@ class Site:
         from edgetrain.sdk.sites.shared_model import find_last_run
 
         if save is not None and path is not None:
-            raise UsageError("--out is for only the weights, and --save for the whole model: expected one of them")
+            raise UsageError(
+                f"--out is for only the weights, and {option('save')} for the whole model: expected one of them"
+            )
         if shared is not None and (save is None or personal is False):
-            raise UsageError("--shared is for the site's own whole model: name its folder with --save")
+            raise UsageError(
+                f"{option('shared')} is for the site's own whole model: name its folder with {option('save')}"
+            )
         store = self._home.store
         run = find_last_run(store) if run_id is None else run_id
         if not is_id(run):
@@ -481,7 +486,7 @@ class Site:
         if personal or shared is not None:
             raise SiteInvalid(
                 f"the site has no own model of run {run!r}: expected a run in `edgetrain site log` that has ended, "
-                "with --personal, ditto, local layers, or another strategy that personalises"
+                f"with {option('personal')}, ditto, local layers, or another strategy that personalises"
             )
         download = self._fetch_shared(run)
         if save is None:
@@ -660,7 +665,7 @@ class Site:
             )
 
 
-@word_for_python("site")
+@word_for_python(copies_data=False)
 def open_site(
     file: str | Path = POLICY_FILE,
     *,
@@ -684,7 +689,7 @@ def open_site(
     return Site(from_home(file), choose_data_dir(data_dir), stack, choose_reporter(progress))
 
 
-@word_for_python("site")
+@word_for_python(copies_data=False)
 def new_site(
     invitation: str | Path | Invitation,
     data: str | Path | Mapping[str, str | Path],

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from edgetrain.common.options import list_texts
 from edgetrain.common.text.names import plain
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import Description, TaskSpec
 from edgetrain.contracts.learners import Regression, Trees
 from edgetrain.contracts.sites.descriptions import MAX_TIME_STEP, MAX_WORD_LENGTH, MIN_TIME_STEP
@@ -40,13 +41,13 @@ def choose_follow_up(
         return None
     if label_column is None or event is None:
         raise UsageError(
-            "survival curves need two columns: expected --label-column with the times, and --event-column with the "
-            "events"
+            "survival curves need two columns: "
+            f"expected {option('label_column')} with the times, and {option('event_column')} with the events"
         )
     is_number = isinstance(time_step, Real) and not isinstance(time_step, bool)
     if time_step is not None and not (is_number and MIN_TIME_STEP <= time_step <= MAX_TIME_STEP):
         raise UsageError(
-            f"--time-step is {time_step!r}: expected a positive number in the unit of the times, such as 365"
+            f"{option('time_step')} is {time_step!r}: expected a positive number in the unit of the times, such as 365"
         )
     return FollowUp(label_column, event, time_step)
 
@@ -80,8 +81,8 @@ def require_one_label(label_column: Sequence[str] | str) -> str:
     names = list_texts(label_column)
     if len(names) != 1:
         raise UsageError(
-            f"--label-column names {len(names)} columns, and a task from the sites' description predicts one: "
-            "expected `edgetrain tasks new` with --sample, or with --bounds and --categories"
+            f"{option('label_column')} names {len(names)} columns, and a task from the sites' description predicts "
+            "one: expected `edgetrain tasks new` with --sample, or with --bounds and --categories"
         )
     return names[0]
 

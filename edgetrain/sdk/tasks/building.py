@@ -10,6 +10,7 @@ from pathlib import Path
 
 from edgetrain import limits
 from edgetrain.common.application.places import project_dir
+from edgetrain.common.text.option_words import option
 from edgetrain.common.whole_files import write_files
 from edgetrain.common.whole_folders import update_folder
 from edgetrain.datasets.options import DataOptions
@@ -66,8 +67,9 @@ def build_task(
     if classes is not None or max_objects is not None:
         if federation is not None and find_index(federation.data, task.name) is not None:
             raise UsageError(
-                f"the imported data of task {task.name!r} define its classes and objects: expected neither --classes "
-                "nor --max-objects, or a task with another name (docs/central.md#your-own-network)"
+                f"the imported data of task {task.name!r} define its classes and objects: expected neither "
+                f"{option('classes')} nor {option('max_objects')}, "
+                "or a task with another name (docs/central.md#your-own-network)"
             )
         # The classes are named for the first time: otherwise `task_in_use` would have taken them from the current
         # program.
@@ -122,14 +124,16 @@ def _configure_detector(declared: Task, task: Task, classes: tuple[str, ...], ma
     """
     if classes and not declared.lacks_labels():
         raise UsageError(
-            f"--classes: task {declared.name} has its own labels: expected no --classes; change them in its file"
+            f"{option('classes')}: task {declared.name} has its own labels: expected no {option('classes')}; "
+            "change them in its file"
         )
     if max_objects is not None and not 1 <= max_objects <= limits.PICTURE_OBJECTS:
-        raise UsageError(f"--max-objects is {max_objects}: expected 1 to {limits.PICTURE_OBJECTS}")
+        raise UsageError(f"{option('max_objects')} is {max_objects}: expected 1 to {limits.PICTURE_OBJECTS}")
     # `with_objects` returns the task itself if the number of objects cannot be set.
     if max_objects is not None and declared.with_objects(max_objects) is declared:
         raise UsageError(
-            f"--max-objects: task {declared.name} is not a detector, or its file defines y: expected no --max-objects"
+            f"{option('max_objects')}: task {declared.name} is not a detector, or its file defines y: "
+            f"expected no {option('max_objects')}"
         )
     task = task.with_labels(classes) if classes else task
     return task if max_objects is None else task.with_objects(max_objects)

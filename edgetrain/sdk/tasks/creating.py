@@ -10,9 +10,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from edgetrain.common.options import flag, suggest_keyword
+from edgetrain.common.options import suggest_keyword
 from edgetrain.common.reporter import Reporter, choose_reporter
 from edgetrain.common.text.option_groups import DESCRIBING, NEEDING_SAMPLE
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import TaskOrigin
 from edgetrain.datasets.formats import check_kind_options
@@ -109,13 +110,13 @@ def _describe_privacy(*, public: bool) -> str:
             f"{seen} You have declared it public or made up, so private runs accept the task, "
             "and do not protect the sample."
         )
-    return f"{seen} Private runs refuse the task, unless --public declares the sample public or made up."
+    return f"{seen} Private runs refuse the task, unless {option('public')} declares the sample public or made up."
 
 
 def _get_named_kind(name: str) -> InputKind:
     kinds = {kind.name: kind for kind in KINDS}
     if name not in kinds:
-        raise UsageError(f"--input is {name!r}: expected one of {', '.join(kinds)}")
+        raise UsageError(f"{option('input')} is {name!r}: expected one of {', '.join(kinds)}")
     return kinds[name]
 
 
@@ -125,7 +126,9 @@ def _choose_kind_without_sample(name: str | None, options: DataOptions, *, publi
     if options.learn == "tags" and not public:  # nothing else says that the `--classes` are tags
         needing.remove("learn")
     if needing:
-        raise UsageError(f"{flag(needing[0])} is about a sample: expected --sample with a small file or folder, too")
+        raise UsageError(
+            f"{option(needing[0])} is about a sample: expected {option('sample')} with a small file or folder, too"
+        )
     # Without --input, the task takes tables, or logs if an option such as --window says so. Both are read from CSV.
     kind = choose_kind("csv", options.given()) if name is None else _get_named_kind(name)
     check_kind_options(options, kind, kind.formats[0].name)
@@ -145,7 +148,10 @@ def _choose_kind_of_sample(sample: Any, name: str | None, options: DataOptions) 
         # `formats` lists the most likely one first. If there is none, `format` raises the error that explains why.
         formats = folder.formats() or [folder.format()]
         if name is None and folder.has_images_or_tables():
-            raise UsageError(f"{folder.path} has both tables and images: expected --input images or --input tables")
+            raise UsageError(
+                f"{folder.path} has both tables and images: "
+                f"expected {option('input', 'images')} or {option('input', 'tables')}"
+            )
         # The named kind's format is accepted if it has any files, even if their labels were not recognised. As in an
         # import, its reader then finds the labels, or says what is wrong.
         if name is not None:
@@ -158,7 +164,9 @@ def _choose_kind_of_sample(sample: Any, name: str | None, options: DataOptions) 
     # A format that divides its examples among clients cannot be the data of one device or site.
     usable = [one.name for one in kind.formats if not one.names_clients]
     if (format_name := next((one for one in formats if one in usable), None)) is None:
-        expected = "files as a device or a site has them" if name is None else f"{kind.noun}, or another --input"
+        expected = (
+            "files as a device or a site has them" if name is None else f"{kind.noun}, or another {option('input')}"
+        )
         raise UsageError(f"the sample has {contents}: expected {expected}")
     # The check below allows only the options of an import. One of arrays generates no task, and so lacks these two,
     # which a new task may have.

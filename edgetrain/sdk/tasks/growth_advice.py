@@ -25,6 +25,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.options import list_texts
 from edgetrain.common.text.brevity import condense
 from edgetrain.common.text.option_groups import MEASURING
+from edgetrain.common.text.option_words import option
 from edgetrain.datasets.command_words import format_options
 from edgetrain.datasets.from_options import has_public_values, open_named_data
 from edgetrain.datasets.growth import Growth, find_array_growth
@@ -130,12 +131,13 @@ class TaskData:
         command = self._format_command(file, growth)
         if has_public_values(self.task):
             return (
-                f"{file} has only public values, and takes none from the data: name those that are public with "
-                f"--classes A,B,..., --categories NAME=A,B,... or --bounds NAME=LOW:HIGH in `{command}`"
+                f"{file} has only public values, and takes none from the data: "
+                f"name those that are public with {option('classes', 'A,B,...')}, "
+                f"{option('categories', 'NAME=A,B,...')} or {option('bounds', 'NAME=LOW:HIGH')} in `{command}`"
             )
         choice = ""
         if growth.columns or growth.unclear:
-            choice = " (--ignore-column NAME leaves a column out for good)"
+            choice = f" ({option('ignore_column', 'NAME')} leaves a column out for good)"
         remedy = f"update {file}{choice}, run `{command}`"
         if growth.incomplete:
             return f"Add the missing columns to those tables, even if empty. Or, to remove them and {remedy}"

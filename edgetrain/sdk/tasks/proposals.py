@@ -18,10 +18,10 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from edgetrain.common.options import flag
 from edgetrain.common.reporter import SILENT, Reporter
 from edgetrain.common.scratch_folders import open_scratch
 from edgetrain.common.text.brevity import Detail, condense
+from edgetrain.common.text.option_words import option
 from edgetrain.common.whole_files import explain_write_errors, write_files
 from edgetrain.datasets.formats import check_kind_options
 from edgetrain.datasets.kinds import Proposal, TaskRequest, load_propose_module
@@ -80,8 +80,11 @@ def open_or_generate_task(
     dataset = find_public_files(options)
     is_for_tables = model in (Trees.name, Regression.name, NETWORK, *list_networks(TEXT))
     if is_for_tables and source != "csv" and choose_new_task_file(name) is not None:
-        other = "" if source is None else f" in place of {flag(source)}"
-        raise UsageError(f"--model {model} generates a task from tables: expected --csv{other}, or no --model")
+        other = "" if source is None else f" in place of {option(source)}"
+        raise UsageError(
+            f"{option('model', model)} generates a task from tables: "
+            f"expected {option('csv')}{other}, or no {option('model')}"
+        )
     # None if the task exists, or if these data cannot generate one. It is then looked up by its name.
     file = choose_new_task_file(name) if dataset or kind else None
     if file is None:
@@ -208,7 +211,9 @@ def check_learned(task: "Task", options: DataOptions) -> None:
     elif any(head.kind == "classification" for head in task.output_heads):
         fitting.append("classes")
     if options.learn not in (None, *fitting):
-        raise UsageError(f"--learn is only for new tasks: task {task.name} exists already. {advise_generating(task)}")
+        raise UsageError(
+            f"{option('learn')} is only for new tasks: task {task.name} exists already. {advise_generating(task)}"
+        )
 
 
 def _check_public_values(task: "Task", public: "PublicValues | None") -> None:
@@ -220,5 +225,7 @@ def _check_public_values(task: "Task", public: "PublicValues | None") -> None:
     # `given` is the checksum of the public values, which was written into the task's file.
     if task.task_origin is None or task.task_origin.given != public.checksum:
         raise refuse_option_of_new_task(
-            task, f"--bounds and --categories are for a new task, and task {task.name} was not generated from these"
+            task,
+            f"{option('bounds')} and {option('categories')} are for a new task, "
+            f"and task {task.name} was not generated from these",
         )

@@ -19,6 +19,7 @@ import shlex
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from edgetrain.common.text.option_words import option
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
@@ -70,7 +71,7 @@ def check_changes(session: "Session", wanted: "WantedRun") -> None:
     if wanted.parsed.privacy is not None and has_trainer(federation.models, run_input["task"]):
         note(
             "All weights get noise, also those that train never changes, unless the trainer's file names them in "
-            "`frozen`. Only clients see which these are: a simulation with --epsilon names them."
+            f"`frozen`. Only clients see which these are: a simulation with {option('epsilon')} names them."
         )
     # With `needs_no_data`, `build_without_import` has already updated the program.
     if task is not None and not needs_no_data:
@@ -164,7 +165,8 @@ def prepare_job(connect: Callable[[], "Federation"], typed: str, note: Callable[
         refuse_central_training(typed, spec.learner)
         if find_job_archive(federation.models, program) is None:
             raise UsageError(
-                f"a training job needs the file of task {typed}, which was not uploaded: train with --task FILE"
+                f"a training job needs the file of task {typed}, which was not uploaded: "
+                f"train with {option('task', 'FILE')}"
             )
         _note_changes(federation, typed, "training", note)
     return typed
@@ -182,5 +184,5 @@ def _note_changes(federation: "Federation", name: str, what: str, note: Callable
     if file is not None and is_outdated(federation.models, name, file):
         note(
             f"{file} has changed since the import, but the {what} uses the imported version: "
-            f"use --task {file} to train the changed file."
+            f"use {option('task', file)} to train the changed file."
         )

@@ -28,6 +28,7 @@ from edgetrain.common.options import flag, list_texts
 from edgetrain.common.random_state import random_state_kept
 from edgetrain.common.reporter import Reporter, choose_reporter
 from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import option
 from edgetrain.common.whole_files import explain_write_errors, save_file
 from edgetrain.contracts.columns import WITH_RARE
 from edgetrain.datasets.formats import find_format
@@ -170,8 +171,8 @@ def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
     named_only = {"classes", "bounds", "categories", "text_column", "ignore_column", "label_column", "missing"}
     if not has_data and not (options.given() and named_only.issuperset(options.given())):
         raise UsageError(
-            "expected data with --csv, --images, --audio or --npz, or only --classes, --categories, "
-            "--bounds and --text-column"
+            f"expected data with {option('csv')}, {option('images')}, {option('audio')} or {option('npz')}, "
+            f"or only {option('classes')}, {option('categories')}, {option('bounds')} and {option('text_column')}"
         )
     # These options say how the windows of a recording are cut, which is fixed when the task is generated.
     if fixed := [name for name in ("window", "hop", "ahead") if name in options.given()]:
@@ -208,8 +209,8 @@ def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
         note(data.advise(in_data))
     if growth.with_rare:
         note(
-            f"Categories of fewer than {limits.MIN_GROUP} people are not added, and count as one: in "
-            f"{listed(growth.with_rare)}. Name those that are public with --categories."
+            f"Categories of fewer than {limits.MIN_GROUP} people are not added, and count as one: "
+            f"in {listed(growth.with_rare)}. Name those that are public with {option('categories')}."
         )
     for name, reason in growth.left_out.items():
         note(f"The column {name} is left out, because {explain_left_out(name, reason)}.")
@@ -222,7 +223,10 @@ def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
     ):
         note("The network keeps its layers and settings. A new task gets ones that suit text, and may learn more.")
     for name in _list_new(in_data.incomplete, gone):
-        note(f"Some tables lack the column {name}: add it to them, even if empty, or remove it with --ignore-column.")
+        note(
+            f"Some tables lack the column {name}: "
+            f"add it to them, even if empty, or remove it with {option('ignore_column')}."
+        )
     # Test rows are chosen by the task's original columns. Columns that an update has `added` have no part in that.
     if task_columns and (original := _list_new(gone, task_columns.added)):
         note(
@@ -246,7 +250,8 @@ def _add_named_values(task: Task, options: DataOptions, growth: Growth, note: Ca
     described = list_public_columns(public) if public else [*map(Text, list_text_columns(options))]
     if described and task_columns is None:
         raise UsageError(
-            f"task {task.name} has no `columns`: expected neither --bounds nor --categories nor --text-column"
+            f"task {task.name} has no `columns`: "
+            f"expected neither {option('bounds')} nor {option('categories')} nor {option('text_column')}"
         )
     # Names are compared in their `plain` form, which ignores letter case and extra spaces.
     inputs = {plain(column.name): column for column in task_columns.columns} if task_columns else {}
@@ -266,7 +271,9 @@ def _add_named_values(task: Task, options: DataOptions, growth: Growth, note: Ca
         old = inputs.get(plain(column.name))
         if plain(column.name) in (several or [plain(label)]):
             if isinstance(column, Text):
-                raise UsageError(f"--text-column {shlex.quote(column.name)} names the label: expected another column")
+                raise UsageError(
+                    f"{option('text_column', shlex.quote(column.name))} names the label: expected another column"
+                )
             if isinstance(column, Category) and not several:
                 classes = tuple(column.values)
             elif isinstance(column, Category) and (head := heads.get(plain(column.name))) and head.is_one_hot:
@@ -282,11 +289,14 @@ def _add_named_values(task: Task, options: DataOptions, growth: Growth, note: Ca
         elif not isinstance(old, Text) and old.scales != column.scales:
             scaled.append(old.name)
     if scaled:
-        note(f"These columns keep their scales, whatever their --bounds: {listed(scaled)}.")
+        note(f"These columns keep their scales, whatever their {option('bounds')}: {listed(scaled)}.")
     if classes and several:
-        raise UsageError(f"task {task.name} has several label columns: expected --categories NAME=A,B, not --classes")
+        raise UsageError(
+            f"task {task.name} has several label columns: "
+            f"expected {option('categories', 'NAME=A,B')}, not {option('classes')}"
+        )
     if classes and task.kind == "regression":
-        raise UsageError(f"task {task.name} predicts numbers: expected no --classes")
+        raise UsageError(f"task {task.name} predicts numbers: expected no {option('classes')}")
     # The named classes that the task lacks, each with its number of examples in the data, or 0.
     named = {name: growth.classes.get(name, 0) for name in _list_new(classes, task.labels)}
     return replace(

@@ -4,7 +4,7 @@
 `accounts.py`, `tokens.py` and `changes.py` do the work, and are imported on use. People are users of the deployment's
 Cognito user pool, and a role is one of its groups. A machine user is an app client of that pool.
 
-`word_for_python` rewords errors for a Python caller, so that they name keywords and not the options of commands. The
+`word_for_python` makes the errors for a Python caller name keywords and not the options of commands. The
 public docstrings are published in docs/reference/python.md.
 """
 

@@ -1,4 +1,1 @@
-"""Word advice for Python.
-
-Messages are written once, for the command line, and reworded where they leave the API (ADR 28).
-"""
+"""Mark the functions of the API, so that their messages name keywords for a program, and not options (ADR 28)."""

@@ -23,6 +23,7 @@ from typing import Any, Final
 
 from edgetrain import limits
 from edgetrain.common.text.durations import format_duration, parse_duration
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import ScheduleEntry, TaskSchedule, format_time
 from edgetrain.contracts.seen import SeenSchedule
@@ -65,9 +66,9 @@ def parse_terms(
 ) -> ScheduleTerms:
     """Check a schedule's times and budgets. Raises `UsageError`."""
     seconds, first_at = parse_times(every, at, now)
-    _check_amount("--monthly-dollars", monthly_dollars, limits.MAX_BUDGET_DOLLARS)
+    _check_amount(option("monthly_dollars"), monthly_dollars, limits.MAX_BUDGET_DOLLARS)
     if total_epsilon is not None:
-        _check_amount("--total-epsilon", total_epsilon, MAX_TOTAL_EPSILON)
+        _check_amount(option("total_epsilon"), total_epsilon, MAX_TOTAL_EPSILON)
     return ScheduleTerms(
         every_seconds=seconds,
         first_at=first_at,
@@ -80,14 +81,14 @@ def parse_terms(
 
 def parse_times(every: str | timedelta, at: str | None, now: datetime) -> tuple[int, datetime]:
     """Return the seconds between attempts, and the time of the first. Raises `UsageError`."""
-    seconds = round(parse_duration(every, "--every", at_least=1))
+    seconds = round(parse_duration(every, option("every"), at_least=1))
     if not limits.TICK_SECONDS <= seconds <= limits.MAX_SCHEDULE_SECONDS:
         shortest, longest = map(format_duration, (limits.TICK_SECONDS, limits.MAX_SCHEDULE_SECONDS))
-        raise UsageError(f"--every is {every!r}: expected {shortest} to {longest}")
+        raise UsageError(f"{option('every')} is {every!r}: expected {shortest} to {longest}")
     if at is None:
         return seconds, now + timedelta(seconds=seconds)
     if (match := TIME_OF_DAY.fullmatch(str(at).strip())) is None:
-        raise UsageError(f"--at is {at!r}: expected a time of day in UTC, such as 03:00")
+        raise UsageError(f"{option('at')} is {at!r}: expected a time of day in UTC, such as 03:00")
     today = now.replace(hour=int(match[1]), minute=int(match[2]), second=0, microsecond=0)
     return seconds, today if today > now else today + timedelta(days=1)
 
@@ -130,9 +131,11 @@ def split_consent(
         accepts = given.get("accept_interface_change")
         return rest, {} if accepts is None else {"accept_interface_change": accepts}
     if has_stages:
-        raise UsageError("--stages: expected none with --rounds 0, which trains no version")
+        raise UsageError(f"{option('stages')}: expected none with {option('rounds', '0')}, which trains no version")
     if given.get("promote") and given.get("base_version", "live") != "live":
-        raise UsageError("--promote: expected none with --rounds 0, which only measures the version")
+        raise UsageError(
+            f"{option('promote')}: expected none with {option('rounds', '0')}, which only measures the version"
+        )
     return {"base_version": "live", **rest}, {}  # nothing goes live, so no consent is needed
 
 
@@ -181,17 +184,24 @@ def _check_epsilon(checked: CheckedRun, total: float | None) -> None:
     # `site_needs` has what a run gets because its sites require it. A schedule has to state that privacy itself.
     if checked.site_needs is not None and checked.site_needs.example_privacy is not None:
         raise UsageError(
-            "these sites have privacy budgets: give --example-epsilon for each attempt, and --total-epsilon"
+            "these sites have privacy budgets: "
+            f"give {option('example_epsilon')} for each attempt, and {option('total_epsilon')}"
         )
     if run.privacy is None and run.example_privacy is None:
         if total is not None:
-            raise UsageError("--total-epsilon limits private runs: add --epsilon or --example-epsilon, or leave it out")
+            raise UsageError(
+                f"{option('total_epsilon')} limits private runs: "
+                f"add {option('epsilon')} or {option('example_epsilon')}, or leave it out"
+            )
     elif not epsilon:
         raise UsageError(
-            "a schedule adds up epsilons: give --epsilon or --example-epsilon in place of a noise multiplier"
+            "a schedule adds up epsilons: "
+            f"give {option('epsilon')} or {option('example_epsilon')} in place of a noise multiplier"
         )
     elif total is None or total < epsilon:
-        raise UsageError(f"each attempt spends epsilon {epsilon:g}: expected a --total-epsilon of at least that")
+        raise UsageError(
+            f"each attempt spends epsilon {epsilon:g}: expected a {option('total_epsilon')} of at least that"
+        )
 
 
 def _describe_attempts(checked: CheckedRun, find_site: places.FindSite) -> list[str]:

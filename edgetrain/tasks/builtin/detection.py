@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Self
 
 from edgetrain import limits
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import ClientSettings, LossName, MetricName, Schedule, TensorSpec
 from edgetrain.errors import UsageError
 from edgetrain.models.detection.centres import BOX_NUMBERS, OBJECT_NUMBERS
@@ -86,8 +87,9 @@ class Detection(Task):
             UsageError: always; the message explains how to import them.
         """
         raise UsageError(
-            f"task {self.name} has no data of its own: give images with `--coco`, `--voc` or `--yolo`, "
-            "a public set with `--dataset bccd`, or generate some with `--generate N`"
+            f"task {self.name} has no data of its own: "
+            f"give images with `{option('coco')}`, `{option('voc')}` or `{option('yolo')}`, "
+            f"a public set with `{option('dataset', 'bccd')}`, or generate some with `{option('generate', 'N')}`"
         )
 
     def _network(self, widths: tuple[int, int, int]) -> "keras.Model":

@@ -8,6 +8,7 @@ import string
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import ClientSettings, TensorSpec
 from edgetrain.errors import UsageError
 from edgetrain.tasks.base import Examples, Task
@@ -44,8 +45,8 @@ class Femnist(Task):
             UsageError: always; the message explains how to import them.
         """
         raise UsageError(
-            "task femnist has no data of its own: import LEAF's with `--leaf DIR`, "
-            "or generate writers with `--generate-writers N`"
+            f"task femnist has no data of its own: import LEAF's with `{option('leaf', 'DIR')}`, "
+            f"or generate writers with `{option('generate_writers', 'N')}`"
         )
 
     def _network(self, name: str, filters: tuple[int, int], width: int) -> "keras.Model":

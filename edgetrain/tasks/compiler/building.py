@@ -29,6 +29,7 @@ from edgetrain.common.installation import OF_TASKS, check_versions, install_comm
 from edgetrain.common.phases import BUILDING, CHECKING, CONVERTING, FREEZING, IMPORTING, phase, shown
 from edgetrain.common.quiet import quiet
 from edgetrain.common.text.brevity import Detail
+from edgetrain.common.text.option_words import option
 from edgetrain.common.user_cache import cache_folder
 from edgetrain.contracts import Contract, TaskSpec
 from edgetrain.contracts.learners import NETWORK, Regression, Standalone, Trees, describe_way_to_network
@@ -414,7 +415,9 @@ def chosen_model(task: Task, model: str | None) -> str:
     names = list(models_of(task))
     is_short = isinstance(task, ShortTask)
     if model in (NETWORK, Trees.name) and task.kind == "survival":
-        raise UsageError(f"--model {model} cannot learn a time to an event, as task {task.name} does: leave it out")
+        raise UsageError(
+            f"{option('model', model)} cannot learn a time to an event, as task {task.name} does: leave it out"
+        )
     if model == NETWORK and isinstance(task.learner, Standalone):
         has = "trees" if isinstance(task.learner, Trees) else "a regression"
         raise UsageError(f"task {task.name} already has {has}: {describe_way_to_network(task.name)}")
@@ -426,8 +429,8 @@ def chosen_model(task: Task, model: str | None) -> str:
         if is_short and task.task_origin is not None:
             again = ", or delete its file to generate it again"
         raise UsageError(
-            f"--model {model} generates a new task from tables, and task {task.name} already has another model: "
-            f"choose a new name, such as --task {task.name}_{model}{again}"
+            f"{option('model', model)} generates a new task from tables, and task {task.name} already has another "
+            f"model: choose a new name, such as {option('task', f'{task.name}_{model}')}{again}"
         )
     if model not in names:
         remedy = ""

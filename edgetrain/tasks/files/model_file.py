@@ -32,6 +32,7 @@ from edgetrain.common.installation import OF_TASKS, check_versions, install_comm
 from edgetrain.common.phases import BUILDING, IMPORTING, phase
 from edgetrain.common.quiet import quiet
 from edgetrain.common.random_state import random_state_kept
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import ClientSettings, Kind, LabelScale, TaskOrigin, TensorSpec
 from edgetrain.contracts.learners import LearnerSettings
 from edgetrain.errors import ExtraMissing, TaskInvalid, UsageError
@@ -107,8 +108,8 @@ class ShortTask(Task):
         load = type(self)._load
         if load is None:
             raise UsageError(
-                f"task {self.name} has no data of its own: import some with `--csv DIR` or `--npz DIR`, "
-                "one file per client"
+                f"task {self.name} has no data of its own: "
+                f"import some with `{option('csv', 'DIR')}` or `{option('npz', 'DIR')}`, one file per client"
             )
         loaded = load()
         # Anything but a pair is passed on, and `load_examples` checks that it is an `Examples`.

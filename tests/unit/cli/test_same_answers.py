@@ -62,10 +62,7 @@ def ask(api, path, claims=OPERATOR):
 def list_both(edgetrain_, command, in_python):
     """Return the list that a command prints, after checking that Python's is equal."""
     printed = edgetrain_(command, "list", "--json").document[command]
-    with pytest.MonkeyPatch.context() as patch:
-        # Otherwise, Python's sentences name calls in place of commands.
-        patch.setattr("edgetrain.sdk.wording.boundary.reword", lambda text, *_: text)
-        assert printed == [one.model_dump(mode="json") for one in in_python(edgetrain.connect())]
+    assert printed == [one.model_dump(mode="json") for one in in_python(edgetrain.connect())]
     return printed
 
 

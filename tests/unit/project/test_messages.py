@@ -1,26 +1,25 @@
-"""The commands and options that messages suggest exist and parse, and so do their forms in Python."""
+"""The commands and options that messages suggest exist and parse, and so do their keywords in Python."""
 
-import ast
 import inspect
 import re
 from collections.abc import Iterator
-from functools import cache, reduce
+from functools import cache
 from typing import Any
 
 import pytest
 
 import edgetrain
 from edgetrain.common.reporter import SILENT
+from edgetrain.common.text.option_words import as_keyword
 from edgetrain.datasets.option_fields import DATA_OPTIONS
 from edgetrain.sdk.wording.boundary import MARK
-from edgetrain.sdk.wording.rewording import CODE, OPTION, reword
-from edgetrain.sdk.wording.vocabulary import CALLS, RENAMED, SHARED, choose_vocabulary
 from tests.helpers.advice import FOLLOWED, list_advice
 from tests.helpers.cli.parsing import ROOT_COMMAND, Line, complaints
 from tests.helpers.messages import Message, list_messages, read_messages
-from tests.helpers.project import ROOT
+from tests.helpers.project import ROOT, tracked_files
 
 FLAG = re.compile(r"(?<![\w\"-])(?<!var\()--[a-z][a-z-]*(?![\w{-])")
+SPELLED = re.compile(r"""\b(?:or_)?option\(["'](\w+)["']""")
 #: Texts that begin like a command.
 NO_COMMANDS = ("edgetrain mask", "edgetrain that ", "edgetrain import ")
 #: Commands into which whole options are inserted, with an example of these.
@@ -138,33 +137,8 @@ def test_each_next_step_and_each_remedy_of_a_verdict_has_a_test_that_follows_it(
 # --- Python
 
 DEPLOYMENT = edgetrain.Deployment(lambda: pytest.fail("nothing connects"), SILENT)
-OWNERS = {"edgetrain": edgetrain, "deployment": DEPLOYMENT, "site": object.__new__(edgetrain.Site)}
-#: The packages whose messages reach an operator's program.
-PACKAGES = ("sdk", "datasets", "inputs", "tasks", "models", "server", "federated", "contracts")
-#: The values in lower case that follow options in sentences. Any other word there has to be in `PROSE`.
-VALUES = {
-    "network",
-    "regression",
-    "tags",
-    *("aws", "classes", "detection", "ditto", "fedmuon", "images", "keep", "local", "numbers"),
-    *("none", "outcome", "point", "skip", "tables", "trees"),
-}
-#: These packages' options that no function has: of devices, policies, `feedback retrain`, `simulate` and curl.
-ONLY_OF_COMMANDS = {
-    "--share-counts",
-    "--test-recent",
-    "--person-column",
-    "--min",
-    "--report-with-examples",
-    "--data-binary",
-}
-
-
-def list_said() -> list[str]:
-    """Return the sentences that may reach a program, with 1 for inserted values."""
-    messages = select(*(f"edgetrain/{name}/" for name in PACKAGES))
-    texts = [one.text for one in messages if not one.is_description and "/wording/" not in one.file]
-    return [text.replace("--{}", "--missing").replace("{}", "1") for text in texts if " " in text and "\n" not in text]
+#: A device's or a site's setting, which only the readers of their data name.
+ONLY_OF_POLICIES = {"person_column"}
 
 
 @cache
@@ -176,52 +150,31 @@ def list_public() -> list[Any]:
     return [one for one in (*named, *parts) if one.__name__ not in ("Predictions", "draw", "generate_scene")]
 
 
-def list_parameters() -> dict[str, inspect.Parameter]:
+def list_parameters() -> list[inspect.Parameter]:
     methods = [method for one in list_public() for _, method in inspect.getmembers(one, inspect.isfunction)]
     functions = [one for one in (*list_public(), *methods) if hasattr(one, MARK)]
-    return {name: parameter for one in functions for name, parameter in inspect.signature(one).parameters.items()}
+    return [parameter for one in functions for parameter in inspect.signature(one).parameters.values()]
 
 
-def check_call(code: str) -> None:
-    """Fail unless the function exists, and takes these arguments."""
-    call: Any = ast.parse(code, mode="eval").body
-    if isinstance(call.func.value, ast.Call):
-        assert hasattr(edgetrain.Run, call.func.attr), code
-        call = call.func.value
-    owner, *path = ast.unparse(call.func).split(".")
-    signature = inspect.signature(reduce(getattr, path, OWNERS[owner]))
-    names = {keyword.arg for keyword in call.keywords}
-    further = edgetrain.RunOptions.__annotations__ if path[-1] in ("federate", "plan", "set", "train") else DATA_OPTIONS
-    assert names <= {*signature.parameters, *further}, code
-    signature.bind_partial(*call.args, **dict.fromkeys(names))
+def list_spelled() -> dict[str, str]:
+    """Return the options that messages name through `option`, each as a program reads it."""
+    files = [file for file in tracked_files() if file.parts[0] == "edgetrain" and file.suffix == ".py"]
+    names = {name for file in files for name in SPELLED.findall((ROOT / file).read_text())}
+    return {name: as_keyword(name, "") for name in names - ONLY_OF_POLICIES}
 
 
 def test_all_of_the_api_words_its_messages_for_python():
     assert [one for one in list_public() if not hasattr(one, MARK)] == []
 
 
-@pytest.mark.parametrize("role", ["operator", "site"])
-def test_each_suggested_call_exists_and_takes_its_arguments(role):
-    words = choose_vocabulary(role, {})
-    known = [f"edgetrain {command}" for command in CALLS[role]]
-    assert complaints(Line("vocabulary.py", command, False) for command in known) == []
-    for call in CALLS[role].values():
-        check_call(call.format("1" if "{}," in call else ""))
-    commands = {code for text in list_said() for code in re.findall(r"`edgetrain [^`]+`", text)}
-    calls = {reword(command, words) for command in commands} - commands
-    assert len(calls) > 10
-    for call in calls:
-        check_call(call.strip("`"))
+def test_each_spelled_option_is_a_keyword_that_exists():
+    known = {*DATA_OPTIONS, *edgetrain.RunOptions.__annotations__, *(one.name for one in list_parameters())}
+    spelled = list_spelled()
+    assert len(spelled) > 80
+    assert [name for name, keyword in spelled.items() if keyword.partition("=")[0] not in known] == []
 
 
-def test_each_suggested_option_becomes_a_keyword_that_exists():
-    parameters = list_parameters()
-    assert {keyword.name for keyword in (*SHARED.values(), *RENAMED.values())} <= {*parameters}
-    words = choose_vocabulary("operator", parameters)
-    sentences = [re.sub(r"`\w[^`]*`", "", reword(text, words)) for text in list_said()]
-    assert {option for text in sentences for option in FLAG.findall(text)} <= ONLY_OF_COMMANDS
-
-
-def test_no_word_of_a_sentence_is_taken_for_the_value_of_an_option():
-    found = [one for text in list_said() for one in re.finditer(f"{CODE}|{OPTION}", text)]
-    assert {one["value"] for one in found if re.fullmatch("[a-z]+", one["value"] or "")} <= VALUES
+def test_each_spelled_switch_has_its_value():
+    switches = {one.name for one in list_parameters() if isinstance(one.default, bool)} - {*DATA_OPTIONS}
+    bare = {name for name, keyword in list_spelled().items() if keyword.endswith("=")}
+    assert bare & switches == set(), "add these to SWITCHES in option_words.py"

@@ -1,5 +1,6 @@
-"""A program gets advice as calls and keywords, and a command as commands and options."""
+"""A program's messages name keywords, and a command's name options."""
 
+import shlex
 from concurrent.futures import ThreadPoolExecutor
 
 import numpy as np
@@ -10,92 +11,82 @@ import edgetrain
 from edgetrain.common.entrances import enter_command
 from edgetrain.common.phases import MARK
 from edgetrain.common.reporter import Notes, choose_reporter
-from edgetrain.common.text.brevity import Detail
-from edgetrain.contracts.verdicts import InterfaceChange, Verdict
-from edgetrain.errors import UsageError
+from edgetrain.common.text.addresses import COPIES_PREFIX, find_copies_parent
+from edgetrain.common.text.option_words import option
+from edgetrain.errors import EdgetrainError, UsageError
 from edgetrain.sdk.wording.boundary import word_for_python
 
-
-@word_for_python()
-def refuse(message, data=None, *, force=False):
-    raise UsageError(message())
-
-
-def read_error(text, **arguments):
-    with pytest.raises(UsageError) as caught:
-        refuse(lambda: text, **arguments)
-    return str(caught.value)
+TABLE = pd.DataFrame({"heat": range(40), "state": ["on", "off"] * 20, "wind": range(40, 0, -1)})
+spell = word_for_python()(option)
 
 
 @pytest.mark.parametrize(
-    ("text", "expected"),
+    ("name", "value", "expected"),
     [
-        ("test (--test-clients 0.2), or (--test-last).", "test (test_clients=0.2), or (test_last=True)."),
-        ("--window is 3: use --window 2.56s.", 'window= is 3: use window="2.56s".'),
-        ("as in --rate 50 --bounds ax=-2:2", 'as in rate=50, bounds="ax=-2:2"'),
-        ("--keep-column 'zip code' or --label-column 3", 'keep_column="zip code" or label_column="3"'),
-        ("--no-baselines avoids a longer --device-wait", "baselines=False avoids a longer device_wait_seconds="),
-        ("the clients' `--keep best`, or a site's --force", "the clients' `keep=\"best\"`, or a site's force=True"),
-        ("`edgetrain models rollout 7 2 --percent 5`", '`deployment.models.rollout("7", 2, percent=5)`'),
-        ("`edgetrain tasks update fans --classes A,B`", '`edgetrain.update_task("fans", classes="A,B")`'),
-        ("`edgetrain tasks update fans --categories C=A,B`", '`edgetrain.update_task("fans", categories="C=A,B")`'),
-        ("`edgetrain runs resume first`", '`deployment.run("first").resume()`'),
-        ("`edgetrain schedule soil --rounds 0 --now`", '`deployment.schedules.run("soil", evaluation=True)`'),
-        (
-            "`edgetrain tasks update soil --csv 'my data' --missing=-9 --missing x --header`",
-            '`edgetrain.update_task("soil", csv="my data", missing=["-9", "x"], header=True)`',
-        ),
+        ("window", "", "window="),
+        ("window", "2.56s", 'window="2.56s"'),
+        ("test_clients", 0.2, "test_clients=0.2"),
+        ("clients", "N", "clients=N"),
+        ("label_column", "3", 'label_column="3"'),
+        ("keep_column", shlex.quote("Ada's zip or town"), 'keep_column="Ada\'s zip or town"'),
+        ("model", "small or large", 'model="small" or "large"'),
+        ("test_last", "", "test_last=True"),
+        ("no_baselines", "", "baselines=False"),
     ],
 )
-def test_advice_is_reworded(text, expected):
-    assert read_error(text) == expected
+def test_a_program_reads_a_keyword(name, value, expected):
+    assert spell(name, value) == expected
 
 
 @pytest.mark.parametrize(
-    "text",
+    ("arguments", "expected"),
     [
-        "the cell is 'use --rounds 3', and the class is \"a --seed\"",
-        "runs/--rounds, a--seed and --seed.csv do not exist",
-        "its train raised ValueError: pass --epochs 3",
-        "run `edgetrain device train --task soil` there, or `pip install --target x`",
-        "ask its owner for `edgetrain site approve`",
-        "`edgetrain up --detach --account 1`",
-        "\n# With --example-epsilon, this file's settings apply",
+        ({}, "expected label_column="),
+        ({"label_column": "state", "model": "forest"}, "model= is 'forest'"),
+        ({"label_column": "state", "learn": "numbers"}, 'or learn="classes"'),
+        ({"label_column": "state", "keep_column": "state"}, 'keep_column="state" names the label'),
+        ({"label_column": "state", "classes": "on,off"}, "expected bounds= or categories="),
+        ({"label_column": "state", "test_clients": 0.2}, "test_clients= needs real clients"),
+        ({"label_column": "state", "test": TABLE, "test_last": True}, "test= cannot be combined with test_last=True"),
     ],
 )
-def test_users_text_and_what_python_lacks_stay(text):
-    assert read_error(text) == text
-
-
-@pytest.mark.parametrize(
-    "data", ["a --seed", {"a --seed": 1}, [pd.DataFrame(columns=["a --seed"])], edgetrain.DataOptions(csv="a --seed")]
-)
-def test_a_name_among_the_arguments_stays_without_quotes(data):
-    assert read_error("a --seed needs another --seed", data=data) == "a --seed needs another seed="
+def test_the_commonest_refusals_are_in_pythons_words(tmp_path, monkeypatch, arguments, expected):
+    monkeypatch.chdir(tmp_path)
+    with pytest.raises(EdgetrainError) as caught:
+        edgetrain.simulate("pumps", data=TABLE, clients=2, processes=1, **arguments)
+    assert expected in str(caught.value)
+    assert "--" not in str(caught.value)
 
 
 def test_a_command_keeps_its_words_also_in_its_threads():
     with enter_command(), ThreadPoolExecutor() as pool:
-        assert pool.submit(read_error, "--test-last").result() == "--test-last"
-    assert read_error("--test-last") == "test_last=True"
+        assert pool.submit(spell, "test_last").result() == "--test-last"
+    assert spell("test_last") == "test_last=True"
 
 
-def test_notes_and_the_sentences_of_results_are_reworded():
-    notes = []
-    stored = Verdict(is_poor=True, summary="Poor.", remarks=("Try --rounds 9.",))
-    change = InterfaceChange(other_version=1, added_columns=("--rounds",), refuses_input=False, summary="")
-
+def test_a_generator_has_keywords_only_while_it_computes():
     @word_for_python()
     class Judge:
         def follow(self):
-            choose_reporter(Notes(notes.append)).note(Detail("Try --test-last."))
-            yield [stored, change]
+            yield option("rounds", 9)
+            yield option("rounds", 10)
 
-    ((verdict, same),) = Judge().follow()
-    assert (verdict.remarks, stored.remarks) == (("Try rounds=9.",), ("Try --rounds 9.",))
-    assert same is change
-    assert notes == ["Try test_last=True."]
-    assert isinstance(notes[0], Detail)
+    seen = [(item, option("rounds")) for item in Judge().follow()]
+    assert seen == [("rounds=9", "--rounds"), ("rounds=10", "--rounds")]
+
+
+def test_notes_and_errors_name_a_copy_by_its_address():
+    copy = find_copies_parent() / f"{COPIES_PREFIX}abc/0/lake/a.csv"
+    notes = []
+
+    @word_for_python()
+    def read():
+        choose_reporter(Notes(notes.append)).note(f"{copy} has gaps")
+        raise UsageError(f"{copy} is empty")
+
+    with pytest.raises(UsageError, match=r"^s3://lake/a\.csv is empty"):
+        read()
+    assert notes == ["s3://lake/a.csv has gaps"]
     assert getattr(choose_reporter(True).note, MARK)
 
 
@@ -108,23 +99,3 @@ def test_a_notebook_can_follow_the_note_on_a_series(tmp_path, monkeypatch):
     edgetrain.simulate("load", say=notes.append, **given)
     assert any("the last stretches of them are tested" in note and "sources=" in note for note in notes)
     assert [note for note in notes if "--" in note] == []
-
-
-def test_a_devices_prediction_names_only_the_keywords_that_it_takes():
-    @word_for_python("device")
-    def predict(**options):
-        raise UsageError("expected --date-order day-first, or the operator's --rounds")
-
-    with pytest.raises(UsageError, match=r'date_order="day-first", or the operator.s --rounds'):
-        predict()
-
-
-def test_a_thread_in_the_background_gets_the_words_of_the_call_that_began_it():
-    @word_for_python()
-    def start(progress, share_counts=False):
-        return choose_reporter(progress).note
-
-    said = []
-    with ThreadPoolExecutor(1) as pool:
-        pool.submit(start(Notes(said.append)), "leave out --share-counts").result()
-    assert said == ["leave out share_counts=True"]

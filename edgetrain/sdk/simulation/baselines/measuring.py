@@ -16,6 +16,7 @@ from typing import Any, Final
 from edgetrain.common.cores import usable_cores
 from edgetrain.common.random_state import random_state_kept
 from edgetrain.common.reporter import Reporter
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts.assessment import AnswerResults
 from edgetrain.contracts.baselines import INTERRUPTED, NOT_ASKED, Advice, Baseline, Baselines, PersonalBaseline
 from edgetrain.datasets.tables.rows import TableSource
@@ -41,7 +42,6 @@ from edgetrain.tasks.base import Task
 #: examples, and their inputs together.
 MAX_EXAMPLES: Final = 100_000
 MAX_INPUTS: Final = 25_000_000
-MORE_CLIENTS: Final = "For a larger test, in which more clients train alone, give --baselines."
 NOT_COVERED: Final = (
     "Epsilon does not cover these figures: they have no noise. They are not in the report or in the model's files."
 )
@@ -112,8 +112,8 @@ def is_default(run: FinishedRun, reporter: Reporter) -> bool:
     # `seen` is an example after the frozen layers, which is the form in which it is pooled.
     if examples > MAX_EXAMPLES or examples * run.facts.spec.seen.size > MAX_INPUTS:
         reporter.note(
-            f"With {examples:,} examples, the run is compared with pooled data and clients alone only if you "
-            "give --baselines."
+            f"With {examples:,} examples, "
+            f"the run is compared with pooled data and clients alone only if you give {option('baselines')}."
         )
         return False
     return True
@@ -159,7 +159,8 @@ def _build_table(run: FinishedRun, reporter: Reporter, *, has_all_rows: bool) ->
     for_trees = list[Advice]()
     try:
         reporter.note(
-            "The model is finished. Training baselines to compare it with; Ctrl-C or --no-baselines skips them."
+            "The model is finished. Training baselines to compare it with; "
+            f"Ctrl-C or {option('no_baselines')} skips them."
         )
         # Threads only slow down small networks.
         with (
@@ -197,7 +198,7 @@ def _build_table(run: FinishedRun, reporter: Reporter, *, has_all_rows: bool) ->
             if by_name["alone"].outcome == "unclear" and rows.enlarge_sample():
                 by_name |= {name: _attempt(steps[name]) for name in (*personal, "alone")}
             if by_name["alone"].outcome == "unclear" and rows.can_test_more_clients():
-                caveats.append(MORE_CLIENTS)
+                caveats.append(f"For a larger test, in which more clients train alone, give {option('baselines')}.")
             against_alone = rows.compare_personal_with_alone()
             if has_all_rows and not (record.is_protected or is_personal):
                 for_trees += _try_trees(run, rows, reporter)

@@ -25,6 +25,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.source_folds import deal_sources, number_sources
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import SOURCES, ClientData, metric_of
 from edgetrain.contracts.baselines import Baseline, Outcome, PersonalBaseline
 from edgetrain.contracts.learners import Trees
@@ -410,7 +411,7 @@ class Rows:
         if not self._has_owners:
             return "the examples were divided among artificial clients"
         if self._run.is_protected:
-            return "it needs another private run, with --test-clients"
+            return f"it needs another private run, with {option('test_clients')}"
         return None if self._run.input.cohorts is None else "`cohorts` names the clients of each round"
 
     def _challenge_run(self, examples: Examples) -> Tensors:

@@ -116,7 +116,7 @@ def test_an_approval_is_listed_until_it_is_withdrawn_and_both_are_logged(policy:
 @pytest.mark.parametrize(
     ("program", "task", "sentence"),
     [
-        (SECOND, None, r"is not approved: `site.approvals\(\)`"),
+        (SECOND, None, r"is not approved: `edgetrain site approvals`"),
         (FIRST, "other", "is not approved for task 'other'"),
         ("../paused", None, "expected its hash of 64 hex digits"),
         (NAMED, None, r"itself allows .* delete it from programs in \[tasks.toy\]"),

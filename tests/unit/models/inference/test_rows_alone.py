@@ -153,7 +153,7 @@ def test_what_decides_a_number(tmp_path, column, cell, separator, wanted):
 
 def test_a_number_with_two_readings_needs_the_users_word(tmp_path):
     with pytest.raises(
-        UsageError, match=r"line 2: it is '1.250', which may be 1.25 or 1250: .* or decimal_mark=\"point\" or \"comma\""
+        UsageError, match=r"line 2: it is '1.250', which may be 1.25 or 1250: .* or decimal_mark=\"point\" or comma"
     ):
         read_cell(tmp_path, Number("it", 400, 900), "1.250", ";")
     for mark, wanted in (("point", 1.25), ("comma", 1250)):
@@ -188,7 +188,7 @@ def test_an_order_of_dates_that_training_has_not_shown_is_not_guessed(tmp_path):
     assert read_cell(tmp_path, american, "07/02/2023") == years(2023, 7, 2)
     for column, cell in ((unknown, "07/02/2023"), (american, "07.02.2023")):
         with pytest.raises(
-            UsageError, match='expected 2023-02-07 or 2023-07-02, or date_order="day-first" or "month-first"'
+            UsageError, match='expected 2023-02-07 or 2023-07-02, or date_order="day-first" or month-first'
         ):
             read_cell(tmp_path, column, cell)
         assert read_cell(tmp_path, column, cell, date_order="day-first") == years(2023, 2, 7)
@@ -205,7 +205,7 @@ def test_each_entrance_names_its_own_remedy(tmp_path):
     with pytest.raises(InputInvalid, match=r"or the query date_order=day-first or month-first$"):
         predictor.predict(read_body(predictor, body, "application/json"))
     with pytest.raises(
-        UsageError, match=r"expected 2023-02-07 or 2023-07-02, or date_order=\"day-first\" or \"month-first\"$"
+        UsageError, match=r"expected 2023-02-07 or 2023-07-02, or date_order=\"day-first\" or month-first$"
     ):
         edgetrain.predict(tmp_path, [row])
     _, (message,) = ask_device(predictor, StandardInput(io.BytesIO(json.dumps(row).encode())))
