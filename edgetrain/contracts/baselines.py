@@ -58,9 +58,8 @@ class PersonalBaseline(Baseline):
     against_alone: Outcome | None = Field(default=None, description="Compared with the row `alone`.")
 
 
-# These stand in for rows that were not measured.
+# This stands in for a row that was not measured.
 INTERRUPTED: Final = Baseline(reason="interrupted")
-NOT_ASKED: Final = Baseline(reason="it needs --baselines")
 
 
 class Advice(Document):

@@ -4,6 +4,7 @@ from math import ceil, log10
 from typing import Final
 
 from edgetrain.common.text.figures import plain
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.printable import escape_controls
 from edgetrain.contracts.coefficients import Coefficient, Coefficients
 
@@ -21,7 +22,7 @@ def mention_test(table: Coefficients, *, is_tested: bool, has_sites: bool) -> Co
     if has_sites:
         note = "Any rows that a site holds out for testing are not fitted. With `test_share = 0`, it holds out none."
     elif is_tested:
-        note = "Rows that were held out for testing are not fitted. `--test-share 0` fits all."
+        note = f"Rows that were held out for testing are not fitted. `{option('test_share', 0)}` fits all."
     else:
         return table
     return table.model_copy(update={"notes": (*table.notes, note)})

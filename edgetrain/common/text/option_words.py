@@ -20,7 +20,7 @@ Words = Callable[[str, str], str]
 #: The options without a value, which are `True` in Python.
 SWITCHES: Final = (
     *("afresh", "baselines", "central", "columns", "explain", "fleet", "follow", "force", "header", "personal"),
-    *("promote", "public", "server", "share_counts", "test_last", "with_examples"),
+    *("promote", "public", "secure_aggregation", "server", "share_counts", "test_last", "with_examples"),
 )
 #: The options that Python does not write as their name and an equals sign.
 KEYWORDS: Final = {

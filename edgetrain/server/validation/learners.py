@@ -10,6 +10,7 @@ examples.
 
 from heapq import nlargest
 
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import DataIndex, RunInput, TaskSpec
 from edgetrain.contracts.learners import LearnerSettings, LearnerSpec, Trees, describe_way_to_network
 from edgetrain.errors import InvalidRunInput
@@ -25,7 +26,10 @@ def advise_network(spec: TaskSpec) -> str:
     # The name is cut, so that it stays within the 64 characters of an id.
     name = f"{spec.task[:50]}_private"
     if is_forecast(spec):
-        return "train without noise, which forecasts do not offer; --secure-aggregation hides each client's sums"
+        return (
+            "train without noise, which forecasts do not offer; "
+            f"{option('secure_aggregation')} hides each client's sums"
+        )
     if spec.is_standalone:
         command = f"`edgetrain tasks new {name} --sample FILE --label-column NAME --public`"
         return (
@@ -33,7 +37,7 @@ def advise_network(spec: TaskSpec) -> str:
             f"`--task {name}.py --example-epsilon 3` and without --model trains it (docs/privacy.md#public-values)"
         )
     return (
-        "protect single examples with `--example-epsilon 3`, which trains the layer by DP-SGD. "
+        f"protect single examples with `{option('example_epsilon', 3)}`, which trains the layer by DP-SGD. "
         "To protect whole clients, remove `learner` from the task's file, "
         f"or for logs and sound generate another task with `--task {name} --model small`"
     )
@@ -44,7 +48,7 @@ def check_learner_rounds(learner: LearnerSpec | None, rounds: int) -> None:
     if learner is not None and learner.max_rounds is not None and rounds > learner.max_rounds:
         raise InvalidRunInput(
             f"rounds is {rounds}: expected at most {learner.max_rounds}, after which the learner {learner.name} has "
-            "its result; leave out --rounds, and start a new run for new data"
+            f"its result; leave out {option('rounds')}, and start a new run for new data"
         )
 
 

@@ -55,8 +55,7 @@ def test_a_trainers_versions_are_served_once_their_export_is_attached(api, kerne
     assert (refused.status_code, "export(weights, folder) that writes model.onnx" in refused.text) == (409, True)
     file.write_text(NAMED + ONNX_EXPORT)
     for version in kernels:
-        advice = f'{UNMEASURED.partition("`")[0]}`deployment.evaluate("FILE.py", data=DIR)`.'
-        assert operator.models.promote(file, version).warning.endswith(advice)
+        assert operator.models.promote(file, version).warning.endswith(UNMEASURED)
         check_live(version)
     np.savez(tmp_path / "exam.npz", x=X, y=(X @ kernels[1]).argmax(1))
     (caveat,) = operator.evaluate(file, version=1, data=tmp_path / "exam.npz").verdict.caveats

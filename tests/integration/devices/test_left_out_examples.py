@@ -55,7 +55,7 @@ def test_the_interval_has_the_score_on_untouched_rows_before_and_after_the_advic
             stack.enter_context(device.training("fans", "--every", "1"))
         first = train(1, 200)
         assert f"The devices have left out {leaks} of 800 rows" in first.summary
-        for advice in ('update_task("fans", classes=', 'update_task("fans", categories=', "max_device_examples"):
+        for advice in ("tasks update fans --classes", "tasks update fans --categories", "--max-device-examples"):
             assert advice in str(first)
         edgetrain.update_task("fans", classes=["leak"], categories={"shift": ["late"]})
         second = train(2, 400)

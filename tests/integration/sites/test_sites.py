@@ -339,7 +339,7 @@ def test_two_runs_that_differ_in_their_seed_show_no_row_of_sites_with_a_budget(o
         sites.append(edgetrain.new_site(invitation, name, f"{name}.toml", progress=False))
         sites[-1].join()
     world = World(tmp_path, deployment, dict(zip(wards, sites, strict=True)))
-    with pytest.raises(SitesFailed, match=r'one, two \(shares: .*`edgetrain.new_task\("ward", label_column='):
+    with pytest.raises(SitesFailed, match=r"one, two \(shares: .*`edgetrain tasks new ward --label-column "):
         world.while_serving(lambda: deployment.sites.describe("ward"))
     results = [
         world.while_serving(

@@ -98,7 +98,7 @@ def test_a_simulation_in_python_gets_trees(data):
     said = []
     result = edgetrain.simulate("pumps", **data, **QUICKLY, say=said.append)
     assert (read_model(), find_choice(" ".join(said))) == ("trees", 'boosted trees (use model="network" to change it)')
-    with pytest.raises(UsageError, match='task="pumps_network", model="network"'):
+    with pytest.raises(UsageError, match="--task pumps_network --model network"):
         result.keras_model()
 
 
@@ -112,7 +112,7 @@ def test_the_command_gets_trees_and_a_later_one_keeps_them():
 
 
 def test_named_trees_refuse_an_option_of_networks_by_name():
-    with pytest.raises(InvalidRunInput, match=r"client\.epochs does not apply to the learner trees"):
+    with pytest.raises(InvalidRunInput, match=r"client\.epochs \(--epochs\) does not apply to the learner trees"):
         edgetrain.simulate("pumps", model="trees", epochs=2, **DATA, **QUICKLY, progress=False)
     assert not Path("pumps.py").exists()
 

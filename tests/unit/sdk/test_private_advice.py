@@ -56,7 +56,7 @@ def test_an_import_names_bounds_in_another_unit(people, changed, expected):
 
 
 def test_private_trees_are_told_to_take_a_public_sample(people):
-    with pytest.raises(InvalidRunInput, match=r"sample=FILE, label_column=NAME, public=True\).* without model="):
+    with pytest.raises(InvalidRunInput, match=r"--sample FILE --label-column NAME --public`.* without --model"):
         edgetrain.simulate("costs", model="trees", data=DataOptions(**people, bounds=BOUNDS), example_epsilon=3)
 
 

@@ -169,7 +169,7 @@ def test_more_classes_get_a_wider_network_that_follows_small_gradients(rows, cla
 @pytest.mark.parametrize("data", [None, "rows.csv"])
 def test_an_update_adds_text_that_was_left_out(data):
     generate()
-    with pytest.raises(UsageError, match=r'edgetrain.update_task\("spam", .*text_column="note"'):
+    with pytest.raises(UsageError, match=r"edgetrain tasks update spam .*--text-column note"):
         edgetrain.simulate("spam", data=DataOptions(**FILE), text_column="note", progress=False)
     assert edgetrain.update_task("spam", data=data, text_column="note").columns == ("note",)
     columns = columns_of(get_task("spam.py"))

@@ -18,7 +18,7 @@ from edgetrain.common.random_state import random_state_kept
 from edgetrain.common.reporter import Reporter
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts.assessment import AnswerResults
-from edgetrain.contracts.baselines import INTERRUPTED, NOT_ASKED, Advice, Baseline, Baselines, PersonalBaseline
+from edgetrain.contracts.baselines import INTERRUPTED, Advice, Baseline, Baselines, PersonalBaseline
 from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.errors import EdgetrainError
 from edgetrain.federated.auxiliary_tensors import Tensors
@@ -150,9 +150,10 @@ def _build_table(run: FinishedRun, reporter: Reporter, *, has_all_rows: bool) ->
     # Each row begins as interrupted, and stays so if Ctrl-C comes before it is measured. The block below measures the
     # rows, and the rest of the function adds the conclusion and the advice.
     by_name = dict.fromkeys(("federated", *personal, "pooled", "alone", "new_client"), INTERRUPTED)
+    not_asked = Baseline(reason=f"it needs {option('baselines')}")
     if not has_all_rows:
-        by_name |= dict.fromkeys(("pooled", "alone", "new_client"), NOT_ASKED)
-    wanted = [name for name, row in by_name.items() if row is not NOT_ASKED]
+        by_name |= dict.fromkeys(("pooled", "alone", "new_client"), not_asked)
+    wanted = [name for name, row in by_name.items() if row is not not_asked]
     against_alone = None
     caveats = [*_list_caveats(run)]
     is_personal = False

@@ -33,7 +33,7 @@ def test_the_proposed_limit_suffices_for_all_weights(tmp_path: Path) -> None:
 
 
 def test_a_long_update_of_a_trainer_with_a_learning_rate(tmp_path: Path) -> None:
-    with pytest.raises(EdgetrainError, match=r"at most 2, the run's max_update_norm, or .*smaller learning rate"):
+    with pytest.raises(EdgetrainError, match=r"at most 2, the run's max_update_norm .*, or .*smaller learning rate"):
         simulated(tmp_path, ", learning_rate=0.1", max_abs_delta=512, max_update_norm=2)
 
 
