@@ -122,8 +122,9 @@ EVALUATION = {
     "value": 1,
 }
 SCHEDULED = {"task": NAME, "architecture": "federated", "input": {NAME: NAME}}
+TERMS = {"every_seconds": 86_400, "next_at": TIME, "monthly_dollars": 5}
 SCHEDULE = {
-    "schedule": {**SCHEDULED, "purpose": "retrain", "set_at": TIME},
+    "schedule": {**SCHEDULED, "purpose": "retrain", "set_at": TIME, **TERMS},
     "month_dollars": 0,
     "epsilon": 0,
     "attempts": [{**SCHEDULED, "id": NAME, "due_at": TIME, "phase": "training", "why": NAME}],

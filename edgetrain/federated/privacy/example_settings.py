@@ -7,6 +7,7 @@ This module does not import NumPy.
 """
 
 from edgetrain import limits
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import ClientSettings, ExamplePrivacy, RunInput, TaskSpec
 from edgetrain.contracts.trainers import DP_SGD
 from edgetrain.errors import InvalidRunInput
@@ -91,7 +92,8 @@ def find_task_obstacle(spec: TaskSpec) -> str | None:
     if is_forecast(spec):
         return (
             f"example_privacy cannot cover task {spec.task!r}, because each reading of a forecast is in many windows, "
-            "and the label of another: train it without noise; --secure-aggregation hides each client's sums"
+            "and the label of another: train it without noise; "
+            f"{option('secure_aggregation')} hides each client's sums"
         )
     if spec.trainer is not None and DP_SGD not in spec.trainer.takes:
         return (

@@ -55,7 +55,7 @@ def _replace_setting(stores: Stores) -> None:
     paused = TaskSchedule.model_validate_json(json.dumps(stored | terms | pause))
     new_key = row_keys.dynamo_task_entry(DETECTOR, paused.name)
     schedule = rows.change(row_keys.DYNAMO_SCHEDULES, new_key, TaskSchedule, lambda own: own or paused)
-    if schedule.pause_reason != REPLACED:
+    if schedule != paused:
         stores.warn(f"The setting retrain is gone, so only its own schedule retrains task {DETECTOR}.")
     update_attention(ScheduleStore(rows), MonitoringStore(rows), schedule)
     rows.delete(row_keys.DYNAMO_SCHEDULES, key)

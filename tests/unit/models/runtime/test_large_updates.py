@@ -26,7 +26,7 @@ def simulated(folder: Path, parameters: str = "", **options):
 
 
 def test_the_proposed_limit_suffices_for_all_weights(tmp_path: Path) -> None:
-    with pytest.raises(EdgetrainError, match=r"far has .* max_abs_delta; max_abs_delta=512 would allow") as refused:
+    with pytest.raises(EdgetrainError, match=r"far has .* max_abs_delta; --max-abs-delta 512 would allow") as refused:
         simulated(tmp_path)
     assert "learning rate" not in str(refused.value)
     assert simulated(tmp_path, max_abs_delta=512).weights["far"].tolist() == [-300]
