@@ -52,7 +52,7 @@ class Fleet:
         self.models = {1: self.train(None, 0)[0]}
         self.cloud = Scheduled()
         self.cloud.rollouts.roll_out(self.cloud.versions[0], 100)
-        self.cloud.set(rollout=PLAN, next_at=None)
+        self.cloud.set(rollout=PLAN, next_at="2100-01-01T00:00:00.000+00:00")  # due only when it is asked
 
     def draw(self, y):
         return self.centres[y] + self.rng.normal(size=(len(y), CLASSES)), y
