@@ -407,8 +407,8 @@ def _assign_clients(folder: Path, paths: Sequence[str], remarks: Remarks) -> dic
     names = {top: top[:-1] if top.endswith("/") else strip_table_ending(top) for top in tops.values()}
     if len(names) > 1 and are_splits(names.values()):
         raise DataFileInvalid(
-            f"{folder}: {listed([*names])} are parts of one data set: expected one file per client, or one table with "
-            f"{option('clients')} or {option('client_column')}. {option('public_test', 'FILE')} names a test set"
+            f"{folder}: {listed([*names])} are parts of one data set: expected one file per client, or "
+            "one table with --clients or --client-column. --public-test FILE names a test set"
         )
     clients = client_ids(names.values(), remarks)
     name, count = Counter(names.values()).most_common(1)[0]

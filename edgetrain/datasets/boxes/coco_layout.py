@@ -14,7 +14,6 @@ from typing import Final
 
 from edgetrain.common.text.folders import files_below, folders_in
 from edgetrain.common.text.names import listed
-from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.boxes.coco_file import Image
 from edgetrain.datasets.boxes.formats import COCO, format_of_file, refusal
@@ -106,8 +105,8 @@ def _only(folder: Path, files: list[Path]) -> Path:
     if len(files) > 1:
         names = listed([file.relative_to(folder).as_posix() for file in files])
         raise DataFileInvalid(
-            f"{folder} has several COCO files for the same split ({names}): expected train, val or test in the name "
-            f"of one file each, or choose a file with {option('coco', 'FILE')} {option('images', 'DIR')}"
+            f"{folder} has several COCO files for the same split ({names}): "
+            "expected train, val or test in the name of one file each, or choose a file with --coco FILE --images DIR"
         )
     return files[0]
 

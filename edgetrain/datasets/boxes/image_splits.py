@@ -21,7 +21,6 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.boxes.annotations import Annotations, each_once
 from edgetrain.datasets.boxes.image_folder import ImageFolder, find_common_folder, normalise_path
@@ -118,7 +117,7 @@ def check_clients(images: Sequence[FoundImage], most: int = MAX_EXAMPLES) -> Non
         enough = -(-len(images) // most)
         raise DataFileInvalid(
             f"client {client} has {count:,} images: expected at most {most:,}; "
-            f"split them with {option('clients', enough)} or more"
+            f"split them with --clients {enough} or more"
         )
 
 

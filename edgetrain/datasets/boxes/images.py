@@ -33,7 +33,6 @@ import numpy.typing as npt
 
 from edgetrain import limits
 from edgetrain.common.cores import usable_cores
-from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.boxes.checks import Box, encode_objects
 from edgetrain.datasets.decoded import Decoded
@@ -299,9 +298,7 @@ class ImageSource(ClientSource):
             version, model = self.earlier_version
             return keep(model, f"version {version} has it", self._survey)
         if self._is_public:
-            return keep(
-                PRETRAINED, f"with {option('classes')} nothing of the task may depend on the images", self._survey
-            )
+            return keep(PRETRAINED, "with --classes nothing of the task may depend on the images", self._survey)
         return choose(self._survey)
 
     @cached_property
@@ -449,8 +446,7 @@ class ImageSource(ClientSource):
         if images > most and not self._is_whole and self._owner is None:
             raise DataFileInvalid(
                 f"client {client} has {images:,} training images: expected at most {most:,} for this model; "
-                f"split them over more clients with {option('clients')}, "
-                f"or name a model for smaller images with {option('model')}"
+                "split them over more clients with --clients, or name a model for smaller images with --model"
             )
 
 
@@ -487,9 +483,7 @@ def open_box_source(
         UsageError: the task is not a detector, or the user chose a share for a data set with its own test set.
     """
     if task.kind != "detection":  # before anything is downloaded or read
-        raise UsageError(
-            f"task {task.name} is not a detector: for images with boxes, use {option('task', 'detection')}"
-        )
+        raise UsageError(f"task {task.name} is not a detector: for images with boxes, use --task detection")
     refuse_source_column(hold_out.sources, "images with boxes have no columns")
     collection = read(classes or (() if task.takes_labels() else task.labels))
     if collection.has_test and has_share:

@@ -15,7 +15,6 @@ from typing import Any, Final
 
 from edgetrain.common.text.json_reading import MAX_NESTING
 from edgetrain.common.text.names import listed, plain
-from edgetrain.common.text.option_words import option
 from edgetrain.common.text.values import whole_of
 from edgetrain.datasets.boxes.formats import YOLO, find_formats, refusal
 from edgetrain.datasets.boxes.image_folder import Places
@@ -81,7 +80,7 @@ def find_config(folder: Path, files: Sequence[Path], texts: TextFiles, otherwise
         if len(configs) > 1:
             raise DataFileInvalid(
                 f"{folder} has several descriptions ({listed([str(file) for file in configs])}): "
-                f"choose one with {option('yolo', 'FILE')}"
+                "choose one with --yolo FILE"
             )
         config = read_config(configs[0], texts)
         # In an owner's folder, a list of classes that contradicts the description gets a remark, and is not used.

@@ -221,11 +221,11 @@ class Tables:
         options = self.options
         client = None
         if options.client_column is not None:
-            client = table.place(options.client_column, f"one for {option('client_column')}")
+            client = table.place(options.client_column, "one for --client-column")
         ignored = [table.place(name, f"one for {option('ignore_column')}") for name in options.ignored]
         if options.person_column is not None:
             ignored.append(table.place(options.person_column, f"one for {option('person_column')}"))
-        kept = [table.place(name, f"one for {option('keep_column')}") for name in options.kept]
+        kept = [table.place(name, "one for --keep-column") for name in options.kept]
         if options.person_column is None and options.source_column is not None:
             place = table.place(options.source_column, f"one for {option('sources')}, or {NO_SOURCES}")
             if len(table) and table.numbers(place).gaps.all():

@@ -124,9 +124,9 @@ class EventColumn:
         gaps = table.numbers(place).gaps
         if (unknown := np.isnan(events) & ~gaps).any():
             raise DataFileInvalid(
-                f"{table.cell(int(unknown.argmax()), place)}: expected the task's codes. "
-                f"{self.describe()} Recode the column, or name the event's value with "
-                f"{option('event_column', f'{self.name}=VALUE')}; a site or a device can use `rename_values`"
+                f"{table.cell(int(unknown.argmax()), place)}: expected the task's codes. {self.describe()} "
+                f"Recode the column, or name the event's value with --event-column {self.name}=VALUE; "
+                "a site or a device can use `rename_values`"
             )
         return np.where(gaps, np.nan, events)
 

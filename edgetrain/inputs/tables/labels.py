@@ -50,7 +50,7 @@ def with_classes(table: Table, place: int, classes: Classes) -> tuple[Table, Arr
         label = read_cell_text(table.columns[place][row : row + 1].tolist()[0])
         refusal = classes.refusal(label)
         if len(tags := split_tags(label)) > 1 and {*map(plain, tags)} <= {*map(plain, classes.names)}:
-            refusal += f"; several in one cell need a new task, with {option('learn', 'tags')}"
+            refusal += "; several in one cell need a new task, with --learn tags"
         raise DataFileInvalid(f"{table.where}, {table.unit} {table.lines[row]} {refusal}{table.doubt}")
     return table.drop_rows(numbers < 0, WITHOUT_LABEL), numbers[numbers >= 0]
 

@@ -8,6 +8,7 @@ import sys
 import time
 from contextlib import closing
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from botocore.exceptions import ClientError, EndpointConnectionError
@@ -90,6 +91,14 @@ def test_a_copy_lasts_as_long_as_the_iterator_that_reads_it(lake):
     lake.put("a.csv", "rows")
     batches = call_with_copies(predict_in_batches, ["s3://no/data", "s3://lake/a.csv"], {})
     assert ([*batches], lake.list_copies()) == ([("s3://no/data", "rows")], [])
+
+
+def test_the_notes_of_a_result_name_the_address(lake):
+    def predict(rows):
+        return SimpleNamespace(notes=(f"{rows} has gaps",))
+
+    lake.put("a.csv", "rows")
+    assert call_with_copies(predict, ["s3://lake/a.csv"], {}).notes == ("s3://lake/a.csv has gaps",)
 
 
 @pytest.mark.parametrize(
