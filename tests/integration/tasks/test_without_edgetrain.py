@@ -133,7 +133,7 @@ def test_the_graph_has_the_columns_unless_it_is_asked_for_one_input(saved, tmp_p
     check_descriptions("ONNX Runtime", cases)
     assert list_inputs(saved["network-numbers"][0]) == ["Größe (m²)", "input", "price", "classes"]
     assert list_inputs(saved["network-dated-classes"][0]) == ["day", "Größe (m²)", "note", "input"]
-    with pytest.raises(UsageError, match=r"columns=? is for a model of a table, and task moves has no columns"):
+    with pytest.raises(UsageError, match=r"columns=True is for a model of a table, and task moves has no columns"):
         edgetrain.export(saved["windows"][0], tmp_path / "windows", format="onnx", columns=True)
 
 
