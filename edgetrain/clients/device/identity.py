@@ -16,6 +16,7 @@ from pydantic import ValidationError
 
 from edgetrain.clients.device.home import IDENTITY_FILE as IDENTITY_FILE
 from edgetrain.common.p256 import PrivateKey, PublicKey, new_key, private_pem, read_private, read_public
+from edgetrain.common.text.option_words import option
 from edgetrain.common.whole_files import OWNER_ONLY, replace_file
 from edgetrain.contracts import Enrolment
 from edgetrain.contracts.base import optional
@@ -82,7 +83,7 @@ def device_key(folder: Path) -> PrivateKey:
             folder.mkdir(parents=True, exist_ok=True, mode=0o700)
         except OSError as error:
             raise UsageError(
-                f"{folder} is not writable ({error.strerror}): choose another folder with --folder"
+                f"{folder} is not writable ({error.strerror}): choose another folder with {option('folder')}"
             ) from error
         replace_file(file, private_pem(new_key()), OWNER_ONLY)
     return read_private(file.read_bytes())

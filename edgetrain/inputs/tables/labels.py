@@ -165,6 +165,6 @@ def choose_label(where: str, names: Sequence[str], has_words: Callable[[int], bo
     if (words := next((name for position, name in enumerate(names[:-1]) if has_words(position)), None)) is not None:
         raise DataFileInvalid(
             f"{where}: the labels may be in the last column, {names[-1]}, or in one with words, such as {words}: "
-            "expected --label-column"
+            f"expected {option('label_column')}"
         )
     return len(names) - 1, "the last column"

@@ -17,6 +17,7 @@ from typing import Any
 from botocore.exceptions import ClientError
 
 from edgetrain.common.quiet import quiet
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts.estimates import PlanDocument
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.federation import Federation
@@ -121,7 +122,7 @@ def describe_resumption(federation: Federation, run_id: str | None) -> tuple[str
         return ()
     return (
         f"Run {run_id} has no minimum of examples for each threshold, so the model of each of its rounds can show "
-        "single examples' values to all its clients. A new run does not, also with --base-version.",
+        f"single examples' values to all its clients. A new run does not, also with {option('base_version')}.",
     )
 
 
