@@ -26,7 +26,7 @@ from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.opening import FolderOptions, open_folder
-from edgetrain.tasks.registry import get_task_lazily
+from edgetrain.tasks.registry import load_task
 
 PUBLISHED: Final = [f"person-{number:02}" for number in (2, 4, 9, 10, 12, 13, 18, 20, 24)]
 CALLS: Final = 2000
@@ -72,9 +72,7 @@ def measure(name: str, folder: Path, folds: Sequence[Sequence[str]], model: str 
         edgetrain.simulate(name, data=data, model=model, test_clients=fold, baselines=False, folder=f"{name}-{at}")
         for at, fold in enumerate(folds)
     ]
-    parts = [
-        *open_folder(folder, FolderOptions(format="csv", hold_out=HoldOut(0))).source(get_task_lazily(name, print))
-    ]
+    parts = [*open_folder(folder, FolderOptions(format="csv", hold_out=HoldOut(0))).source(load_task(name, print))]
     x = np.concatenate([part.x[:] for part in parts])
     y = np.concatenate([part.y for part in parts])
     people = np.concatenate([np.full(len(part.y), part.client) for part in parts])

@@ -123,14 +123,12 @@ class Session:
     def find_task(self, typed: str) -> "Task":
         """Return a task that this program has imported, or else the task with this name or file.
 
-        An unchanged file is not executed until one of the task's methods is called.
-
         Raises:
             TaskNotFound: there is no such task on this machine.
         """
-        from edgetrain.tasks.registry import get_task_lazily
+        from edgetrain.tasks.registry import load_task
 
-        return self.imported.get(typed) or get_task_lazily(typed, self.reporter.note)
+        return self.imported.get(typed) or load_task(typed, self.reporter.note)
 
     def task(self, typed: str) -> "Task":
         """Return a task as `find_task` does, for a caller that needs its Keras model. The error adds advice.

@@ -3,16 +3,16 @@
 That is the path of a Python file, or a name. A name is looked up among Edgetrain's own tasks, then among those of
 installed packages, and last as `NAME.py` in the current folder.
 
-Commands and the Python API call this module. `get_task` executes a task's file, which may import TensorFlow and take
-seconds. `get_task_lazily` and `read_task_name` avoid that if they can. An *installed* task is an entry point of the
-group `edgetrain.tasks` in another package. An argument counts as a file if it ends with `.py` or has a slash
+Commands and the Python API call this module. `get_task` and `load_task` execute a task's file, which may import
+TensorFlow and take seconds. `read_task_name` avoids that if it can. An *installed* task is an entry point of the group
+`edgetrain.tasks` in another package. An argument counts as a file if it ends with `.py` or has a slash
 (`loading.is_file`).
 """
 
 from collections.abc import Callable
-from functools import partial
 from pathlib import Path
 
+from edgetrain.common.phases import shown
 from edgetrain.common.text.paths import from_home
 from edgetrain.errors import TaskInvalid, TaskNotFound, UsageError
 from edgetrain.ids import checked_id, is_id
@@ -23,8 +23,7 @@ from edgetrain.tasks.builtin.femnist import Femnist
 from edgetrain.tasks.builtin.shakespeare import Shakespeare
 from edgetrain.tasks.files import loading
 from edgetrain.tasks.files.model_file import of_class
-from edgetrain.tasks.files.stand_ins import known_task, name_recalled
-from edgetrain.tasks.files.without_keras import stated_name
+from edgetrain.tasks.files.stated_names import stated_name
 
 #: The built-in tasks, by name.
 _TASKS: dict[str, type[Task]] = {task.name: task for task in (BuiltInDetection, Digits, Femnist, Shakespeare)}
@@ -48,27 +47,16 @@ def get_task(name: str) -> Task:
         TaskNotFound: there is no such task or file.
         TaskInvalid: the file, or the installed package, does not define one complete task with a unique name.
     """
-    return _resolve_task(name, loading.task_of_file)
+    return load_task(name)
 
 
-def get_task_lazily(name: str, note: Callable[[str], None] | None = None) -> Task:
-    """Return the task with this name or in this file, without executing a file that is unchanged since its last use.
+def load_task(name: str, note: Callable[[str], None] | None = None) -> Task:
+    """Return a task as `get_task` does. `note` gets the progress of a slow import of TensorFlow.
 
-    Such a file gives a stand-in with cached attributes, which executes the file only when one of its methods is called.
-
-    `note` gets the progress of a slow import of TensorFlow.
-    """
-    return _resolve_task(name, partial(known_task, note=note))
-
-
-def _resolve_task(name: str, load_file: Callable[[Path], Task]) -> Task:
-    """Return the task for a path or a name.
-
-    A name is looked up among built-in tasks, installed ones, and the current folder's files. `load_file` returns the
-    task in a file.
+    A name is looked up among built-in tasks, installed ones, and the current folder's files.
     """
     if loading.is_file(name):
-        task = load_file(from_home(name))
+        task = _load_file(from_home(name), note)
         check_name_is_free(task.name, f"{name}: name{of_class(type(task))}")
         return task
     if name in _TASKS:
@@ -78,8 +66,14 @@ def _resolve_task(name: str, load_file: Callable[[Path], Task]) -> Task:
         return loading.task_of_entry_point(installed[name])
     file = find_file_in_current_folder(name)
     if file is not None:
-        return load_file(file)
+        return _load_file(file, note)
     raise TaskNotFound(f"there is no task {name!r}: expected one of {', '.join(task_names())}")
+
+
+def _load_file(path: Path, note: Callable[[str], None] | None) -> Task:
+    """Return the task in a file. The time of its execution counts for the progress of a build that follows."""
+    with shown(note, path.stem, is_continued=True):
+        return loading.task_of_file(path)
 
 
 def find_task_file(task: str) -> Path | None:
@@ -131,8 +125,8 @@ def read_task_name(task: str) -> str:
     if not loading.is_file(task):
         return task
     file = from_home(task)
-    # The quickest source comes first: the cache of an unchanged file, then the file's text, and last its execution.
-    name = name_recalled(file) or stated_name(file) or loading.name_in_file(file)
+    # The file is executed only if its text leaves a doubt.
+    name = stated_name(file) or loading.name_in_file(file)
     if name in task_names():
         return get_task(task).name  # refuses a name that is taken
     return name
@@ -141,14 +135,14 @@ def read_task_name(task: str) -> str:
 def find_external_task(task: str, note: Callable[[str], None] | None = None) -> Task | None:
     """Return the task if it is defined in a file or an installed package, and so may have changed; otherwise None.
 
-    A name that only `NAME.py` in the current folder has also gives None. `note` is as in `get_task_lazily`.
+    A name that only `NAME.py` in the current folder has also gives None. `note` is as in `load_task`.
 
     Raises:
         TaskNotFound: the file does not exist.
         TaskInvalid: the file or package does not define one complete task with a unique name.
     """
     if loading.is_file(task) or (task not in _TASKS and task in loading.installed_tasks()):
-        return get_task_lazily(task, note)
+        return load_task(task, note)
     return None
 
 

@@ -89,11 +89,11 @@ def show(
     from edgetrain.models.runtime.engines import engine_of
     from edgetrain.server.reports import numbers
     from edgetrain.tasks.compiler.building import chosen_model, described
-    from edgetrain.tasks.registry import get_task_lazily
+    from edgetrain.tasks.registry import load_task
 
-    # `get_task_lazily` does not execute a file that is unchanged since its last use. `described` returns the task with
-    # the settings that its model was compiled with, and its `task.json`. `describe`, below, makes the printed document.
-    chosen = get_task_lazily(task, console.note)
+    # `described` returns the task with the settings that its model was compiled with, and its `task.json`. `describe`,
+    # below, makes the printed document.
+    chosen = load_task(task, console.note)
     chosen = chosen.with_model(chosen_model(chosen, model))
     chosen, spec = described(chosen, model, console.note)
     document = describe(chosen)
@@ -371,7 +371,7 @@ def build(
     ] = None,
     fresh: Annotated[
         bool,
-        typer.Option("--fresh", help="Build a task's file again, even if nothing that it depended on has changed."),
+        typer.Option("--fresh", help="Replace a stored program that Edgetrain would write differently now."),
     ] = False,
     deployment: "Deployment",
     cloud: CloudName,
@@ -383,19 +383,18 @@ def build(
     and the parts of the `model.tflite` of published versions.
     """
     from edgetrain.sdk.tasks.building import build_task
-    from edgetrain.tasks.registry import get_task_lazily
+    from edgetrain.tasks.registry import load_task
 
     try:
         document = deployment.build(task, out, model=model, classes=classes, max_objects=max_objects, fresh=fresh)
     except CloudNotRunning, NotDeployed:
         # Without an embedded cloud, the program is still built, and only the upload is left out: the first argument
-        # below is None in place of the deployment. `--fresh` needs nothing more, because `deployment.build` has cleared
-        # the task's cache before it failed.
+        # below is None in place of the deployment.
         if cloud is CloudName.AWS:
             raise
         document = build_task(
             None,
-            get_task_lazily(task, console.note),
+            load_task(task, console.note),
             task,
             model=model,
             folder=out,

@@ -34,7 +34,7 @@ from edgetrain.tasks.base import Task, columns_of
 from edgetrain.tasks.class_weights import class_weight_of
 from edgetrain.tasks.files.model_file import GENERATED
 from edgetrain.tasks.kinds import METRICS_OF_KIND, metric_named
-from edgetrain.tasks.registry import get_task_lazily
+from edgetrain.tasks.registry import load_task
 from edgetrain.tasks.thresholds import thresholds_of
 
 
@@ -76,7 +76,7 @@ def propose_from_counterpart(request: TaskRequest, tables: Tables, choice: Model
         return None
     if not is_generated(file):  # any other file may be a script, which must not run
         return None
-    task = get_task_lazily(str(file), request.say)
+    task = load_task(str(file), request.say)
     if task.kind == "survival":
         raise UsageError(f"task {task.name} has a time to an event, which only a regression learns: expected that task")
     text = TaskFile(file.read_bytes())

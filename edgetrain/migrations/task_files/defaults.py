@@ -36,11 +36,6 @@ def migrate_source(file: Path, source: bytes) -> bytes:
     return add_defaults(source, FIRST_DEFAULTS if EARLIER_HEADING in source else _IN_MEMORY.get(file.absolute(), {}))
 
 
-def is_migrated_in_memory(file: Path) -> bool:
-    """Return whether a file means something else in this process than in others, so that no cache applies."""
-    return file.absolute() in _IN_MEMORY
-
-
 def migrate_archive(folder: Path) -> None:
     """Edit the sources of an archive that was unpacked into a folder."""
     if not all((folder / name).exists() for name in ARCHIVE_FORMAT):

@@ -30,7 +30,7 @@ from edgetrain.sdk.session import format_task_argument
 from edgetrain.tasks.base import COMPILE, Task
 from edgetrain.tasks.files.loading import task_of_model
 from edgetrain.tasks.files.model_file import ShortTask
-from edgetrain.tasks.registry import check_name_is_free, choose_new_task_file, get_task_lazily
+from edgetrain.tasks.registry import check_name_is_free, choose_new_task_file, load_task
 
 #: The name of the task of a Keras model in a simulation.
 UNNAMED: Final = "model"
@@ -68,7 +68,7 @@ def resolve_task(given: Given, clients: Mapping[str, Sequence[Any]] | None) -> T
     """
     model = given.task
     if isinstance(model, str | os.PathLike):
-        return get_task_lazily(format_task_argument(model), given.note)
+        return load_task(format_task_argument(model), given.note)
     if is_task(model):
         return model if isinstance(model, Task) else model()
     _check_keras_arguments(given)

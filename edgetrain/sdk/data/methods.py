@@ -193,10 +193,7 @@ class DataMethods:
         Args:
             task: The task's name or file.
         """
-        from edgetrain.tasks.files.stand_ins import for_users
-
-        # `find_task` may return a cached stand-in for a task's file. `for_users` replaces it by the real task.
-        return for_users(self._session.find_task(format_task_argument(task)))
+        return self._session.find_task(format_task_argument(task))
 
     def build(
         self,
@@ -221,14 +218,11 @@ class DataMethods:
             model: The task's model to build. Default: the first; for `detection` with `classes`, the pretrained one.
             classes: The classes of a detector that has no imported data, for devices or sites. Later builds keep them.
             max_objects: The most objects in one image of such a detector. Default: 64.
-            fresh: Execute a task's file and build its model, even if nothing that they depended on has changed.
-                The build then replaces a stored program that Edgetrain would write differently now.
+            fresh: Replace a stored program that Edgetrain would write differently now.
         """
-        from edgetrain.sdk.tasks.building import build_task, forget_task
+        from edgetrain.sdk.tasks.building import build_task
         from edgetrain.sdk.tasks.programs import migrate_task_file
 
-        if fresh:
-            forget_task(format_task_argument(task))
         session = self._session
         place = None if folder is None else from_home(folder)
         migrate_task_file(lambda: session.federation.models, format_task_argument(task), session.reporter.note)

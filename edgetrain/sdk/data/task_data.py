@@ -44,7 +44,7 @@ from edgetrain.server.state.current_task import write_index
 from edgetrain.storage.base import ObjectStore, StoredObject, find_record, put_pieces
 from edgetrain.tasks.base import Examples, Task, columns_of
 from edgetrain.tasks.example_identity import hash_rows
-from edgetrain.tasks.files.without_keras import own_examples
+from edgetrain.tasks.files.loading import load_seeded_examples
 from edgetrain.tasks.label_signs import count_signs, describe_signs
 from edgetrain.tasks.partition import Split, dirichlet, groups_of
 
@@ -96,7 +96,7 @@ def store_split(
         UsageError: the number of clients or alpha is invalid.
         DataInvalid: a stored object of this data set was modified.
     """
-    examples = own_examples(task)
+    examples = load_seeded_examples(task)
     if examples.sample_weight is not None and task.weighted is not True and task.class_weight is None:
         raise UsageError(
             f"the examples of task {task.name} have a {SAMPLE_WEIGHT}: expected `weighted = True` in the task, too"

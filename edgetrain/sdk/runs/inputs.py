@@ -218,11 +218,11 @@ def parse_target(text: str | None, task: str | None = None) -> dict[str, Any] | 
 def _first_metric(task: str | None) -> str:
     """Return the first metric of a task, or accuracy if the task is not installed here."""
     from edgetrain.errors import TaskNotFound
-    from edgetrain.tasks.registry import get_task_lazily
+    from edgetrain.tasks.registry import load_task
 
     try:
         # A task without metrics is judged by its loss.
-        return DEFAULT_METRIC if task is None else (*get_task_lazily(task).metrics, "loss")[0]
+        return DEFAULT_METRIC if task is None else (*load_task(task).metrics, "loss")[0]
     except TaskNotFound:
         return DEFAULT_METRIC
 

@@ -23,8 +23,6 @@ from edgetrain.server.state.current_task import find_index
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.builtin.detection import OBJECTS_WITHOUT_DATA
 from edgetrain.tasks.compiler import building
-from edgetrain.tasks.files.memory import forget
-from edgetrain.tasks.registry import find_task_file
 
 
 def build_task(
@@ -78,8 +76,7 @@ def build_task(
             # No import shows how many objects an image has, so the detector gets a default amount of room.
             task = declared.with_objects(OBJECTS_WITHOUT_DATA)
         task = _configure_detector(declared, task, parse_classes(DataOptions(classes=classes)), max_objects)
-    # The cached program is used only if nothing can have changed. `keep_program` caches a new one.
-    built = building.recalled_program(task, model, progress=note) or building.build_program(task, model, progress=note)
+    built = building.build_program(task, model, progress=note)
     building.keep_program(built, progress=note)
     bucket: str | None = None
     not_uploaded: str | None = "no cloud is running (start one with `edgetrain up`, then build again)"
@@ -107,12 +104,6 @@ def build_task(
         uploaded_to=bucket,
         not_uploaded=not_uploaded,
     )
-
-
-def forget_task(typed: str) -> None:
-    """Delete what is cached about a task's file, so that its next use executes the file and builds its model again."""
-    if (file := find_task_file(typed)) is not None:
-        forget(file)
 
 
 def _configure_detector(declared: Task, task: Task, classes: tuple[str, ...], max_objects: int | None) -> Task:

@@ -23,7 +23,6 @@ from edgetrain.server.state.current_task import file_of, find_index, read_progra
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import build_model
 from edgetrain.tasks.compiler.specs import INITIAL_SEED
-from edgetrain.tasks.files.stand_ins import real_task
 from edgetrain.tasks.files.trainer_file import TrainerTask
 
 
@@ -42,10 +41,9 @@ def store_seeded_weights(federation: Federation, name: str, task: Callable[[], T
     key = keys.seeded_weights(name, program.program_id, seed)
     if federation.models.find(key) is not None:
         return
-    # `task()` may return a stand-in from a cache, which has the task's attributes without its code. `real_task`
-    # executes the file. `task_in_use` adds what the data define, such as the classes, and `with_model` selects the
-    # model from which the program was built.
-    fitted = task_in_use(federation, real_task(task())).with_model(spec.model)
+    # `task_in_use` adds what the data define, such as the classes, and `with_model` selects the model from which the
+    # program was built.
+    fitted = task_in_use(federation, task()).with_model(spec.model)
     drawn = (
         _initialise_trainer(fitted, seed)
         if isinstance(fitted, TrainerTask)

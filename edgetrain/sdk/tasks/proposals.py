@@ -68,13 +68,11 @@ def open_or_generate_task(
     from edgetrain.datasets.public_values import parse_classes
     from edgetrain.tasks.files.new_task import note_hidden_module
     from edgetrain.tasks.pretrained.table import TEXT, list_networks
-    from edgetrain.tasks.registry import choose_new_task_file, get_task_lazily
+    from edgetrain.tasks.registry import choose_new_task_file, load_task
 
     # First find out what could generate a task: a public `dataset`, or a `kind` of input. The function given here
     # returns the existing task, if there is one.
-    options = detect_format(
-        options, lambda: None if choose_new_task_file(name) else get_task_lazily(name, reporter.note)
-    )
+    options = detect_format(options, lambda: None if choose_new_task_file(name) else load_task(name, reporter.note))
     source = "csv" if frames else options.source()
     kind = _choose_proposer(source, options)
     dataset = find_public_files(options)
@@ -85,7 +83,7 @@ def open_or_generate_task(
     # None if the task exists, or if these data cannot generate one. It is then looked up by its name.
     file = choose_new_task_file(name) if dataset or kind else None
     if file is None:
-        with open_existing_task(get_task_lazily(name, reporter.note), options, reporter, frames) as task:
+        with open_existing_task(load_task(name, reporter.note), options, reporter, frames) as task:
             yield task
         return
     # With a slash, the text counts as a file's path, and not as a task's name.
@@ -161,10 +159,10 @@ def _choose_proposer(source: str | None, options: DataOptions) -> InputKind | No
 def _load_generated_task(path: str, reporter: Reporter) -> "Task":
     """Return the task of a file that has just been generated."""
     from edgetrain.tasks.files.keras_import import loading_own_task
-    from edgetrain.tasks.registry import get_task_lazily
+    from edgetrain.tasks.registry import load_task
 
     with loading_own_task():
-        return get_task_lazily(path, reporter.note)
+        return load_task(path, reporter.note)
 
 
 def _refine_draft(draft: str, refine: Callable[["Task"], Proposal], file: Path, reporter: Reporter) -> Proposal:
@@ -173,16 +171,11 @@ def _refine_draft(draft: str, refine: Callable[["Task"], Proposal], file: Path, 
     The draft is written into a hidden folder. Under the file's real name, it would be taken for the task if this
     process were killed.
     """
-    from edgetrain.tasks.files.memory import stop_recording
-
     with ExitStack() as stack:
         with explain_write_errors(file):
             scratch = stack.enter_context(open_scratch(file.resolve().parent))
             write_files(scratch, {file.name: draft.encode()})
-        proposal = refine(_load_generated_task(str(scratch / file.name), reporter))
-    # Forget what was recorded for the cache while the draft was executed: the final file differs from it.
-    stop_recording()
-    return proposal
+        return refine(_load_generated_task(str(scratch / file.name), reporter))
 
 
 @contextmanager

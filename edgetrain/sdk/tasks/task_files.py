@@ -97,7 +97,7 @@ def build_without_import(
     from edgetrain.server.state.current_task import find_index
     from edgetrain.tasks.compiler.building import load_or_build
     from edgetrain.tasks.files.loading import is_file
-    from edgetrain.tasks.registry import find_external_task, find_file_in_current_folder, get_task_lazily, task_names
+    from edgetrain.tasks.registry import find_external_task, find_file_in_current_folder, load_task, task_names
 
     federation = session.federation
     note = session.reporter.note
@@ -110,7 +110,7 @@ def build_without_import(
         and (typed in task_names() or find_file_in_current_folder(typed))
         and current_program(federation.models, typed) is None
     ):
-        task = get_task_lazily(typed, note)
+        task = load_task(typed, note)
     if task is None:
         return
     if find_index(federation.data, task.name) is not None:

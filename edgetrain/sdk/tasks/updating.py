@@ -52,7 +52,7 @@ from edgetrain.sdk.tasks.proposals import check_learned
 from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.tasks.base import Task, advise_generating, columns_of
 from edgetrain.tasks.files.loading import task_of_file
-from edgetrain.tasks.registry import get_task_lazily
+from edgetrain.tasks.registry import load_task
 
 #: An edited task is tried under a name that begins like this.
 TRIAL_PREFIX: Final = "edgetrain-trial-"
@@ -98,7 +98,7 @@ def update_task(
     note = choose_reporter(progress).note
     # Loading and building a task's model may seed the global random generators, which belong to the caller.
     with random_state_kept():
-        loaded = get_task_lazily(format_task_argument(task), note)
+        loaded = load_task(format_task_argument(task), note)
         # `data` may be files or DataFrames. Paths end up in `options`, and DataFrames in `frames`.
         given = gather_arguments(
             task=loaded,

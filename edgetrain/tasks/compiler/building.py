@@ -8,15 +8,16 @@ A training program is what clients run in place of TensorFlow: a LiteRT file wit
 3. `checking` compares that file with Keras.
 4. `templates` prepares the frozen model, into which trained weights are copied when a version is published.
 
-There are two short cuts (ADR 29). If nothing has changed that a task's file depends on, `recalled_program` finds its
-program without importing TensorFlow. Otherwise the model is built, and its fingerprint may still find a cached program,
-which saves the conversion. This is why modules that need TensorFlow are imported inside functions here.
+A user's model is built in every process. Its fingerprint may then find a cached program, which saves the conversion
+(ADR 29). Trainers, trees, regressions and the cached programs of Edgetrain's own tasks need no TensorFlow. This is why
+modules that need it are imported inside functions here.
 
 A spec's *plan* describes the model for the engine in C; without one, the model trains in LiteRT. A build's `ids` record
 which numbers of an example its embedding layers use as ids. A *short task* is a file that defines a `model`, and not a
 subclass of `Task`.
 """
 
+import sys
 from collections.abc import Callable
 from contextlib import AbstractContextManager, ExitStack
 from dataclasses import replace
@@ -45,18 +46,14 @@ from edgetrain.tasks.compiler.built_programs import (
     entry_key,
     program_id_of,
     read_entry,
-    task_sha256,
     write_entry,
 )
 from edgetrain.tasks.compiler.specs import INITIAL_SEED
 from edgetrain.tasks.compiler.standalone import build_standalone_program
 from edgetrain.tasks.compiler.trainers import trainer_program
 from edgetrain.tasks.files.keras_import import import_keras
-from edgetrain.tasks.files.memory import note_obstacle, recall, recorded, remember
+from edgetrain.tasks.files.loading import file_of_task
 from edgetrain.tasks.files.model_file import MODEL, ShortTask
-from edgetrain.tasks.files.plain_values import text_of
-from edgetrain.tasks.files.recording import has_keras
-from edgetrain.tasks.files.stand_ins import attributes_of, changes_of, known_file, real_task, with_attributes
 from edgetrain.tasks.files.trainer_file import TrainerTask
 from edgetrain.tasks.pretrained.table import BACKBONES, find_backbones
 
@@ -68,9 +65,6 @@ Progress = Callable[[str], None]
 IN_LITERT: Final = "this model trains in LiteRT, which is slower than the engine in C"
 #: A kernel and a bias. Behind frozen layers, their steps take so little of the time that the engine does not matter.
 LINEAR_WEIGHTS: Final = 2
-#: What is remembered about a model of a task's file.
-PROGRAM = "program"
-DESCRIPTION = "description"
 
 
 def build_program(task: Task, model: str | None = None, *, progress: Progress | None = None) -> BuiltProgram:
@@ -100,22 +94,17 @@ def _build(task: Task, name: str, progress: Progress | None, cache: Path | None)
         return _build_trainer(task, progress or _say_nothing)
     if isinstance(task.learner, Standalone):
         return build_standalone_program(task, task.learner)
-    # The task may be a stand-in, which was recalled without executing its file; `real_task` executes that file. The
-    # result is remembered for the task as it was requested, because later processes will ask for that.
-    requested_task = task.with_model(name)
-    task = real_task(task).with_model(name)
+    task = task.with_model(name)
     with shown(progress, task.name) as report, ExitStack() as stack:
-        if cache is None and known_file(task) is None:  # executing a file has done so already
+        if cache is None and file_of_task(task) is None:  # executing a file has done so already
             report(mark_routine(IMPORTING))
         with quiet():
-            # Everything that the model's builder reads is recorded, so that `recalled_program` can notice a change.
-            with recorded(known_file(task)):
-                model = stack.enter_context(_prepared(task, name))
-                from edgetrain.tasks.compiler.checking import check_program
-                from edgetrain.tasks.compiler.examples import ids_of
-                from edgetrain.tasks.compiler.fingerprints import fingerprint
+            model = stack.enter_context(_prepared(task, name))
+            from edgetrain.tasks.compiler.checking import check_program
+            from edgetrain.tasks.compiler.examples import ids_of
+            from edgetrain.tasks.compiler.fingerprints import fingerprint
 
-                model_fingerprint = None if is_built_in(task) else fingerprint(model.model, model.spec)
+            model_fingerprint = None if is_built_in(task) else fingerprint(model.model, model.spec)
             key = entry_key(task, name, model_fingerprint)
             built = None if cache is None else read_entry(cache / task.name / key, task.name, name)
             if built is not None:
@@ -132,7 +121,6 @@ def _build(task: Task, name: str, progress: Progress | None, cache: Path | None)
             for remark in built.remarks:
                 report(remark)
         built = replace(built, key=key, ids=ids_of(model.model))
-        _remember(requested_task, name, model, (key, built.ids, model.remarks), report)
         stack.close()  # the architecture describes the layers as their builder made them
         return built if built.architecture is not None else _add_architecture(built, model)
 
@@ -146,70 +134,10 @@ def _add_architecture(built: BuiltProgram, model: "Prepared") -> BuiltProgram:
 
 
 def _prepared(task: Task, name: str) -> "AbstractContextManager[Prepared]":
-    phase(BUILDING if has_keras() else IMPORTING)
+    phase(BUILDING if "keras" in sys.modules else IMPORTING)
     preparing = _import_preparing()
     phase(BUILDING)
     return cast("AbstractContextManager[Prepared]", preparing.prepared(task, name))
-
-
-def _topic(task: Task, name: str, subject: str) -> str | None:
-    """Return the name under which a model's `PROGRAM` or `DESCRIPTION` is remembered for a task's file.
-
-    It covers the model's name, the task's sources, and the attributes that were changed after the file was loaded.
-    Return None if the task has no known file, or if these attributes cannot be written as JSON.
-    """
-    if known_file(task) is None:
-        return None
-    changes = text_of(sorted(changes_of(task).items()))
-    if changes is None:
-        return None
-    return f"{subject} {name} {task_sha256(task)} {changes}"
-
-
-def _remember(task: Task, name: str, model: "Prepared", program: object, report: Progress) -> None:
-    """Store what later processes need to know about a model of a task's file, so that they need no TensorFlow.
-
-    `program` is the build's cache key, ids and remarks, or None if the model was only described.
-    """
-    file = known_file(task)
-    if file is None:
-        return
-    description = (attributes_of(model.task), model.spec)
-    for subject, value in ((DESCRIPTION, description), (PROGRAM, program)):
-        if value is not None and (topic := _topic(task, name, subject)) is not None:
-            remember(file, topic, value)
-    if program is not None:
-        # This reports if the file's code could not be recorded, so that every run has to build the model again.
-        note_obstacle(file, report)
-
-
-def _recall(task: Task, name: str, subject: str) -> Any:
-    """Return the `PROGRAM` or `DESCRIPTION` that `_remember` has stored for a model, or None if it no longer holds."""
-    task = task.with_model(name)
-    file = known_file(task)
-    topic = _topic(task, name, subject)
-    return None if file is None or topic is None else recall(file, topic)
-
-
-def recalled_program(
-    task: Task, model: str | None = None, *, cache: Path | None = None, progress: Progress | None = None
-) -> BuiltProgram | None:
-    """Return the cached program of a task's file without building its model, or None if anything may have changed.
-
-    The remarks of the original build are passed to `progress` again. The arguments are those of `load_or_build`.
-
-    Raises:
-        UsageError: the task has no model of this name.
-    """
-    name = chosen_model(task, model)
-    if (known := _recall(task, name, PROGRAM)) is None:
-        return None
-    key, ids, remarks = known
-    if (built := read_entry((cache or default_cache()) / task.name / key, task.name, name)) is None:
-        return None
-    for remark in (*remarks, *built.remarks):
-        (progress or _say_nothing)(remark)
-    return replace(built, key=key, ids=ids)
 
 
 def _build_trainer(task: TrainerTask, report: Progress) -> BuiltProgram:
@@ -323,8 +251,7 @@ def load_or_build(
     """Return the program from the cache, or build it as `build_program` does and store it there.
 
     For Edgetrain's own tasks, TensorFlow is imported only to build. A user's Keras model may depend on any file or
-    variable. So it is built again unless `recalled_program` knows that none has changed, and the cache then saves only
-    its conversion. A damaged entry is built again.
+    variable. So it is always built, and the cache saves only its conversion. A damaged entry is built again.
 
     Args:
         task: The task.
@@ -338,7 +265,7 @@ def load_or_build(
     name = chosen_model(task, model)
     cache = cache or default_cache()
     if not is_built_in(task):
-        built = recalled_program(task, name, cache=cache, progress=progress) or _build(task, name, progress, cache)
+        built = _build(task, name, progress, cache)
     elif (known := read_entry(cache / task.name / entry_key(task, name), task.name, name)) is not None:
         return known
     else:
@@ -384,14 +311,7 @@ def described(task: Task, model: str | None = None, progress: Progress | None = 
         built = built_before(task, model)
         return task, None if built is None else built.spec
     name = chosen_model(task, model)
-    if (known := _recall(task, name, DESCRIPTION)) is not None:
-        # `known` is the pair that `_remember` has stored: the task's attributes, and its `task.json`.
-        return with_attributes(task, known[0]), known[1]
-    real = real_task(task)
-    with shown(progress, task.name) as report, quiet(), ExitStack() as stack:
-        with recorded(known_file(real)):
-            prepared = stack.enter_context(_prepared(real, name))
-        _remember(task.with_model(name), name, prepared, None, report)
+    with shown(progress, task.name), quiet(), _prepared(task, name) as prepared:
         return prepared.task, prepared.spec
 
 

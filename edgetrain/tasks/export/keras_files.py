@@ -37,7 +37,6 @@ from edgetrain.tasks.export.half_exports import save_keras_model
 from edgetrain.tasks.export.heads import separate_outputs
 from edgetrain.tasks.export.inlining import inline_our_layers
 from edgetrain.tasks.files.model_file import ShortTask
-from edgetrain.tasks.files.stand_ins import real_task
 from edgetrain.tasks.models import adapt_to_examples, append_activation
 from edgetrain.tasks.tensorflow_internals import ConverterError
 from edgetrain.tasks.tuning import unfreeze
@@ -139,8 +138,6 @@ def keras_model(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | No
     Raises:
         UsageError: the task no longer has this model, or now builds it differently.
     """
-    # `task` may be a stand-in that only remembers the attributes of a task's file. This executes the file.
-    task = real_task(task)
     builders = (task.with_labels(spec.labels) if spec.labels != task.labels else task).models()
     if spec.model not in builders:
         raise UsageError(

@@ -32,12 +32,13 @@ from edgetrain.inputs import Images
 from edgetrain.inputs.base import InputSettings
 from edgetrain.migrations.task_files.defaults import migrate_source
 from edgetrain.migrations.task_files.imports import provide_moved_modules
-from edgetrain.tasks.base import Task, columns_of
-from edgetrain.tasks.calls import reason_of
+from edgetrain.models.runtime.trainers.calls import seeded
+from edgetrain.tasks.base import Examples, Task, columns_of
+from edgetrain.tasks.calls import load_examples, reason_of
 from edgetrain.tasks.class_weights import class_weight_of
 from edgetrain.tasks.files.beside import make_importable
 from edgetrain.tasks.files.learner_file import LearnerTask, make_learner_task
-from edgetrain.tasks.files.model_file import MODEL, of_class, prepare_keras, short_task, subject_of
+from edgetrain.tasks.files.model_file import MODEL, SEED, of_class, prepare_keras, short_task, subject_of
 from edgetrain.tasks.files.trainer_file import as_for_clients, has_trainer, trainer_task
 from edgetrain.tasks.kinds import complaint_about
 from edgetrain.tasks.thresholds import thresholds_of
@@ -189,6 +190,20 @@ def file_of_task(task: Task) -> Path | None:
     """Return the file that `task_of_file` executed for this task, or None if the task is from a package."""
     module = sys.modules.get(type(task).__module__)
     return Path(str(module.__file__)) if module and SOURCE_SHA256 in vars(module) else None
+
+
+def load_seeded_examples(task: Task) -> Examples:
+    """Return a task's own data as `load_examples` does.
+
+    A file's `load` gets seeded generators, whether or not a build has seeded them before. A trainer's does not.
+    """
+    if task.is_trainer or file_of_task(task) is None:
+        return load_examples(task)
+    with seeded(SEED):
+        # Keras has its own generator. It is seeded only if Keras is imported already.
+        if (keras := sys.modules.get("keras")) is not None:
+            keras.utils.set_random_seed(SEED)
+        return load_examples(task)
 
 
 def installed_tasks() -> dict[str, EntryPoint]:

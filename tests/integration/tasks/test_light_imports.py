@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 from edgetrain import keys
-from edgetrain.common.phases import PHASES
+from edgetrain.common.phases import BUILDING, CHECKING, IMPORTING, PHASES
 from edgetrain.tasks.compiler import built_programs
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.compiler.specs import task_spec
@@ -72,33 +72,30 @@ def load():
     return np.random.randint(0, ROWS, (60, 2)), np.arange(60) % 2
 """  # noqa: E501
 USE = """
-import json, sys
-from pathlib import Path
+import json
 import edgetrain
-from edgetrain.cli.commands import tasks
-from edgetrain.sdk.tasks.building import build_task
 from edgetrain.common import phases
-from edgetrain.tasks import registry
-from edgetrain.tasks.compiler.building import load_or_build
 
 phases.QUIET_SECONDS, notes = 0, []
 phases.LINE_FACTOR = 0
 result = edgetrain.simulate("net.py", clients=2, rounds=1, processes=1, say=notes.append)
-used = {"notes": notes, "weights": [array.tolist() for array in result.weights.values()]}
-if "keras" not in sys.modules:
-    tasks.show("net.py", as_json=True)
-    build_task(None, registry.get_task_lazily("net.py"), "net.py", model=None, folder=Path("out"), note=print)
-    used["ids"] = load_or_build(registry.get_task_lazily("net.py")).ids[0].rows
-used["name"] = registry.read_task_name("net.py")
-print(json.dumps({**used, "heavy": [name for name in ("keras", "tensorflow") if name in sys.modules]}))
+print(json.dumps({"notes": notes, "weights": [array.tolist() for array in result.weights.values()]}))
 """
 
 
-def test_a_second_run_of_an_unchanged_file_needs_no_tensorflow(tmp_path):
-    def output(program, classes="2"):
-        environment = {**os.environ, "XDG_CACHE_HOME": str(tmp_path / "cache"), "CLASSES": classes}
+def list_phases(notes: list[str]) -> set[str]:
+    return {note.partition(" s, ")[2] for note in notes if note.startswith("Building net: ")}
+
+
+def list_remarks(notes: list[str]) -> list[str]:
+    return [note for note in notes if not note.startswith(("Building ", "converting ", "checking "))]
+
+
+def test_a_second_run_of_an_unchanged_file_converts_nothing(tmp_path):
+    def output():
+        environment = {**os.environ, "XDG_CACHE_HOME": str(tmp_path / "cache"), "CLASSES": "2"}
         done = subprocess.run(
-            [sys.executable, "-c", program],
+            [sys.executable, "-c", USE],
             capture_output=True,
             text=True,
             check=False,
@@ -111,15 +108,18 @@ def test_a_second_run_of_an_unchanged_file_needs_no_tensorflow(tmp_path):
     (tmp_path / "task").mkdir()
     (tmp_path / "task" / "net.py").write_text(TASK_FILE)
     (tmp_path / "task" / "sizes.py").write_text("ROWS = 5")
-    first = output(USE)
-    second = output(USE)
-    assert (first["heavy"], second["heavy"]) == (["keras", "tensorflow"], [])
-    assert (second["weights"], second["name"], second["ids"]) == (first["weights"], "net", 5)
-    shown = {note.partition(" s, ")[2] for note in first["notes"] if note.startswith("Building net: ")}
-    assert shown == {f"phase {at} of 5, {name}" for at, name in enumerate(PHASES, 1)}
-    remarks = [note for note in first["notes"] if not note.startswith(("Building ", "converting ", "checking "))]
-    assert second["notes"] == remarks
+    first = output()
+    second = output()
+    assert second["weights"] == first["weights"]
+    shown = {name: f"phase {at} of 5, {name}" for at, name in enumerate(PHASES, 1)}
+    assert list_phases(first["notes"]) == set(shown.values())
+    assert list_phases(second["notes"]) == {shown[IMPORTING], shown[BUILDING], shown[CHECKING]}
+    remarks = list_remarks(first["notes"])
+    assert list_remarks(second["notes"]) == remarks
     assert "test_step is not used" in remarks[0]
-    recalled = "from pathlib import Path; from edgetrain.tasks.files.stand_ins import name_recalled; "
-    recalled += "print(int(name_recalled(Path('net.py')) is not None))"
-    assert (output(recalled), output(recalled, classes="3")) == (1, 0)
+
+
+def test_the_name_of_a_short_file_is_read_without_tensorflow(tmp_path):
+    (file := tmp_path / "net.py").write_text(TASK_FILE)
+    program = "import sys; from edgetrain.tasks import registry; assert registry.read_task_name(sys.argv[1]) == 'net'"
+    assert loaded(program, str(file)) == []

@@ -21,7 +21,7 @@ from edgetrain.storage.folder import FolderStore
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.compiler.built_programs import program_id_of, task_sha256
 from edgetrain.tasks.files.job_archive import job_archive, use_archive
-from edgetrain.tasks.registry import get_task, get_task_lazily
+from edgetrain.tasks.registry import get_task, load_task
 
 BY_HAND = """from edgetrain import Trees
 from edgetrain.tables import Columns, Number
@@ -60,7 +60,7 @@ def models(tmp_path):
 def rebuild(models, **options):
     notes = []
     migrate_task_file(lambda: models, str(FILE), notes.append)
-    task = get_task_lazily(str(FILE))
+    task = load_task(str(FILE))
     return complete_build(models, task, build_program(task), None, **options), notes
 
 

@@ -3,12 +3,14 @@
 import os
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 from edgetrain.errors import TaskInvalid, TaskNotFound, UsageError
 from edgetrain.tasks.calls import load_examples
 from edgetrain.tasks.compiler.building import build_program, load_or_build
 from edgetrain.tasks.compiler.built_programs import task_sha256
+from edgetrain.tasks.files.loading import load_seeded_examples
 from edgetrain.tasks.files.new_task import write_task
 from edgetrain.tasks.registry import get_task, read_task_name, task_names
 
@@ -303,3 +305,13 @@ def test_a_new_task_that_cannot_be(tmp_path, monkeypatch, name, out, sentence):
     with pytest.raises((UsageError, TaskInvalid), match=sentence):
         write_task(name, None if out is None else tmp_path / out)
     assert list(tmp_path.iterdir()) == []
+
+
+def test_the_load_of_a_file_draws_the_same_numbers_each_time(tmp_path):
+    returned = "return Examples(np.random.rand(2, 4), [0, 1], np.random.rand(2, 4), [0, 1])"
+    source = TASK.replace("raise NotImplementedError", returned).replace("import Task", "import Examples, Task")
+    (file := tmp_path / "mine.py").write_text(f"import numpy as np\n{source}")
+    task = get_task(str(file)).changed(title="Changed")
+    expected = np.random.RandomState(7).rand(2, 4).astype(np.float32)
+    for _ in range(2):
+        np.testing.assert_array_equal(load_seeded_examples(task).x, expected)

@@ -10,7 +10,6 @@ from edgetrain.contracts.columns import TOKENIZER_FILE, count_text_inputs, count
 from edgetrain.errors import ProgramInvalid
 from edgetrain.inputs.tables import tokens
 from edgetrain.tables import Columns, Number, Text, Tokenizer
-from edgetrain.tasks.files.plain_values import text_of, value_of
 from tests.helpers.sentences import IDS, TOKENIZER
 
 SIX = Tokenizer(TOKENIZER, 6)
@@ -69,7 +68,7 @@ def test_tokens_choose_the_test_rows_if_no_words_are_hashed():
 def test_stored_columns_have_the_tokenizer_and_its_checksum_stands_for_it():
     columns = Columns(Text("note"), tokenizer=SIX)
     stored = json.loads(json.dumps(columns.to_json()))
-    assert Columns.of_json(stored).tokenizer == value_of(text_of(columns)).tokenizer == SIX
+    assert Columns.of_json(stored).tokenizer == SIX
     assert TOKENIZER_FILE not in without_notations(stored)
     for other in (Tokenizer(TOKENIZER, 7), Tokenizer(TOKENIZER + " ", 6)):
         assert without_notations(Columns(Text("note"), tokenizer=other).to_json()) != without_notations(stored)
