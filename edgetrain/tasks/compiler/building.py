@@ -107,10 +107,10 @@ def _build(task: Task, name: str, progress: Progress | None, cache: Path | None)
             model_fingerprint = None if is_built_in(task) else fingerprint(model.model, model.spec)
             key = entry_key(task, name, model_fingerprint)
             built = None if cache is None else read_entry(cache / task.name / key, task.name, name)
-            if built is not None:
+            # A cached program has passed its check, which is repeated only for what the fingerprint does not show.
+            if built is not None and model.reference.has_untraced_code:
                 phase(CHECKING)
-                # A cached program is checked against this model too. Its own plan counts, because its build may have
-                # dropped that (`_check_or_drop_plan`).
+                # The program's own plan counts, because its build may have dropped that (`_check_or_drop_plan`).
                 spec = model.spec.model_copy(update={"plan": built.spec.plan})
                 check_program(built.files[keys.PROGRAM_FILE], spec, model.reference)
         for remark in model.remarks:

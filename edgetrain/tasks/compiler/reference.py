@@ -105,6 +105,11 @@ class Reference:
         """Return those of these methods that the model's class defines itself."""
         return [name for name in methods if getattr(type(self.model), name) is not getattr(keras.Model, name)]
 
+    @property
+    def has_untraced_code(self) -> bool:
+        """Return whether the results depend on more than a trace of `adapted`, and so on more than its fingerprint."""
+        return self.is_copied or self.compiled is not None or bool(self.overridden(*METHODS))
+
     def predict(self, x: Array, *, training: bool = False) -> Array:
         """Return the model's output, as one row of numbers if it has several.
 

@@ -71,13 +71,15 @@ class Backbone:
 
     def read_job_files(self) -> dict[str, bytes]:
         """Return the files of `read_files` for a training job: in float16, if the network needs no more digits."""
-        from safetensors.numpy import save
+        from safetensors.numpy import load, save
 
+        files = self.read_files()
         if self.weights and self.weights.half_sha256:
-            body = save({name: values.astype("float16") for name, values in self.read_tensors().items()})
+            tensors = load(files[self.weights.path])
+            body = save({name: values.astype("float16") for name, values in tensors.items()})
             if hashlib.sha256(body).hexdigest() == self.weights.half_sha256:  # another release may write other bytes
-                return self.read_files() | {self.weights.path: body}
-        return self.read_files()
+                return files | {self.weights.path: body}
+        return files
 
     def read_notice(self) -> bytes:
         """Return its notice, followed by its licence."""

@@ -16,7 +16,7 @@ from edgetrain.models.runtime.metrics.evaluation import evaluate
 from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.sdk.tasks.settings import list_settings
 from edgetrain.tasks.calls import built_model
-from edgetrain.tasks.compiler import building
+from edgetrain.tasks.compiler import building, checking
 from edgetrain.tasks.compiler.checking import check_program
 from edgetrain.tasks.compiler.preparing import prepared
 from edgetrain.tasks.files.loading import task_of_model
@@ -321,6 +321,26 @@ def test_the_cache_has_a_program_only_for_the_same_computation(tmp_path, monkeyp
         match=r"client a has the id 3, and layer .*\(Embedding\), has 3 rows: expected whole numbers from 0 to 2",
     ):
         again.check_ids("client a", np.float32([[0, 1, 2, 3]]))
+
+
+def test_a_cached_program_is_checked_again_only_for_code_that_is_not_traced(tmp_path, monkeypatch):
+    class Twice(Sequential):
+        def train_step(self, data):
+            super().train_step(data)
+            return super().train_step(data)
+
+    def program(kind):
+        def build():
+            return kind([Input((4,)), layers.Dense(3, name="last")], name="net")
+
+        return building.load_or_build(edited(models=lambda _: {"net": build}), cache=tmp_path)
+
+    first = program(Sequential)
+    monkeypatch.setattr(building, "_converted", lambda *_: pytest.fail("converted again"))
+    with pytest.raises(TaskInvalid, match="class Twice has its own train_step"):
+        program(Twice)
+    monkeypatch.setattr(checking, "check_program", lambda *_: pytest.fail("checked again"))
+    assert program(Sequential) == first
 
 
 def test_a_model_that_a_function_returns_again_keeps_its_softmax():
