@@ -5,7 +5,6 @@ one file. Names in `__all__` that are not defined here are passed on unchanged. 
 symbolic tensors, which records its operators in a graph. Several helpers exist only to make that faster.
 """
 
-import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any, Final
@@ -20,19 +19,14 @@ import tensorflow as tf
 from tensorflow.compiler.tf2xla.ops.gen_xla_ops import xla_dynamic_update_slice
 from tensorflow.core.protobuf.saved_model_pb2 import SavedModel
 from tensorflow.lite.python import conversion_metadata_schema_py_generated as schema
-from tensorflow.lite.python import interpreter
 from tensorflow.lite.python.convert import convert_graphdef, convert_saved_model, deduplicate_readonly_buffers
 from tensorflow.lite.python.convert_phase import ConverterError
 from tensorflow.lite.python.util import get_model_hash, populate_conversion_metadata
 from tensorflow.lite.tools import flatbuffer_utils
-from tensorflow.python import pywrap_tfe
 from tensorflow.python.eager.record import could_possibly_record
-from tensorflow.python.framework import op_def_library
 from tensorflow.python.framework.convert_to_constants import convert_variables_to_constants_v2
 from tensorflow.python.framework.func_graph import FuncGraph, func_graph_from_py_func
-from tensorflow.python.lib.io import _pywrap_file_io
 from tensorflow.python.ops import gen_random_ops, gen_stateless_random_ops, gen_stateless_random_ops_v2
-from tensorflow.python.training import py_checkpoint_reader
 from tensorflow.python.util import tf_stack
 
 __all__ = [
@@ -45,16 +39,12 @@ __all__ = [
     "convert_graphdef",
     "convert_saved_model",
     "convert_variables_to_constants_v2",
-    "outside_accesses",
     "traced_graph",
     "without_call_stacks",
 ]
 
 #: The modules with the functions through which TensorFlow creates all random operators.
 RANDOM_MODULES: Final = (gen_random_ops, gen_stateless_random_ops, gen_stateless_random_ops_v2)
-#: Matches the types of the operators that depend on something outside the process, such as files or the clock.
-#: A data set may use both.
-OUTSIDE: Final = re.compile("File|Restore|Save|Reader|Dataset|Remap|ImmutableConst|Timestamp|NonDeterministic")
 
 
 def traced_graph(function: Callable[..., Any], arguments: Sequence[Any]) -> Any:
@@ -118,20 +108,3 @@ def as_converter_writes(program: bytes) -> bytes:
     described = populate_conversion_metadata(model, schema.ConversionMetadataT(origin, schema.ConversionOptionsT([])))
     stored: bytes = flatbuffer_utils.convert_object_to_bytearray(described)
     return stored
-
-
-def outside_accesses() -> list[tuple[Any, str, Callable[..., bool]]]:
-    """Return the functions through which TensorFlow uses files or the clock in C, for `files.recording` to watch.
-
-    Each entry has the function's module or class, its name, and a test of whether a call's arguments mean such a use.
-    A recording notes what a task's file depends on, and Python's own hooks do not see these accesses.
-    """
-    # The functions and classes of this C module have capitalised names.
-    of_files = [(_pywrap_file_io, name) for name in vars(_pywrap_file_io) if name[0].isupper()]
-    of_files += [(py_checkpoint_reader, "CheckpointReader"), (interpreter.Interpreter, "__init__")]
-    return [
-        *((owner, name, lambda *_: True) for owner, name in of_files),
-        # An operator passes through the first function if it runs eagerly, and the second if it is added to a graph.
-        (pywrap_tfe, "TFE_Py_FastPathExecute", lambda _context, kind, *_: OUTSIDE.search(kind) is not None),
-        (op_def_library, "_apply_op_helper", lambda kind, *_: OUTSIDE.search(kind) is not None),
-    ]
