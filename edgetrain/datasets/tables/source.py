@@ -5,7 +5,6 @@ from dataclasses import replace
 
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.growth import Growth, find_table_growth
-from edgetrain.datasets.logs.opening import open_without_task
 from edgetrain.datasets.opening import Folder
 from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.errors import DataFileInvalid
@@ -28,6 +27,8 @@ def count_examples(folder: Folder, tell: Callable[[Sequence[str]], None]) -> int
 
     The owner is the site or device whose folder it is.
     """
+    from edgetrain.datasets.logs.opening import open_without_task
+
     tables = open_without_task(folder)
     tell(tables.remarks().sentences())
     remarks = Remarks()

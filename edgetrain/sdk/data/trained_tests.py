@@ -16,7 +16,6 @@ from edgetrain.contracts import DataIndex, RunRecord
 from edgetrain.contracts.datasets import FORECASTS, TESTS_KNOWN_SOURCES, are_enough
 from edgetrain.datasets.boxes.images import IMAGE_FOLDERS
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, TEST, KnownSides
-from edgetrain.datasets.logs.forecast_source import TEST_SHARE
 from edgetrain.notes import has_code
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.dataset_ids import compute_dataset_id
@@ -289,6 +288,8 @@ def _encodes_alike(index: DataIndex, earlier: DataIndex) -> bool:
 
 def _get_share(index: DataIndex) -> float:
     """Return the share of each client's examples that an import was asked to hold out."""
+    from edgetrain.datasets.logs.forecast_source import TEST_SHARE
+
     hold_out = _get_hold_out(index)
     is_default = bool(hold_out.get("together"))
     return TEST_SHARE if is_default and FORECASTS in index.source else float(hold_out.get("share", 0))
