@@ -5,8 +5,8 @@ one file. Names in `__all__` that are not defined here are passed on unchanged. 
 symbolic tensors, which records its operators in a graph. Several helpers exist only to make that faster.
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
 from typing import Any, Final
 from unittest.mock import patch
 
@@ -40,6 +40,7 @@ __all__ = [
     "convert_saved_model",
     "convert_variables_to_constants_v2",
     "traced_graph",
+    "unwatched",
     "without_call_stacks",
 ]
 
@@ -97,6 +98,19 @@ def dynamic_update_slice(whole: Any, part: Any, corner: Any) -> Any:
 def is_taping() -> bool:
     """Return whether a `GradientTape` records operators."""
     return bool(could_possibly_record())
+
+
+@contextmanager
+def unwatched(variables: Iterable[Any]) -> Iterator[None]:
+    """Keep every `GradientTape` from watching these variables of TensorFlow during the block.
+
+    A tape watches each variable that was trainable when it was created, even if Keras has frozen it since. It then
+    stores the frozen layers' activations, and computes gradients that nobody has asked for.
+    """
+    with ExitStack() as stack:
+        for variable in variables:
+            stack.enter_context(patch.object(variable, "_trainable", False))
+        yield
 
 
 def as_converter_writes(program: bytes) -> bytes:

@@ -43,6 +43,7 @@ from edgetrain.tasks.keras_internals import (
     set_loss_object,
 )
 from edgetrain.tasks.models import restore_activations_temporarily, split_into_inputs
+from edgetrain.tasks.tensorflow_internals import unwatched
 
 Tensor = Any
 #: Methods of a model that a subclass may override, and that programs do not call. `checking` names them as a possible
@@ -158,7 +159,8 @@ class Reference:
                 y = tree.pack_sequence_as(outputs, truths)
             # A model with nothing to train takes no step, so all its decreases are 0.
             if self.model.trainable_variables:
-                self.model.train_on_batch(split_into_inputs(self.model, x), y, sample_weight)
+                with unwatched(variable.value for variable in self.model.weights if not variable.trainable):
+                    self.model.train_on_batch(split_into_inputs(self.model, x), y, sample_weight)
             decreases = {name: before[name] - variable.numpy() for name, variable in self._variables.items()}
             # If a user's `train_step` computes the loss several times, the first one counts.
             loss, answers = losses[0] if losses else (None, None)

@@ -2,6 +2,7 @@
 
 import numpy as np
 import pytest
+import tensorflow as tf
 from keras import Input, Model, Sequential, layers
 
 from edgetrain import keys
@@ -11,6 +12,7 @@ from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.compiler.exporting import seeded
 from edgetrain.tasks.compiler.frozen_prefix import frozen_numbers, halves_of
+from edgetrain.tasks.compiler.preparing import prepared
 from edgetrain.tasks.compiler.variables import program_variables
 from edgetrain.tasks.files.starter import OwnTask
 
@@ -145,6 +147,25 @@ class FineTuned(OwnTask):
 @pytest.fixture(scope="module")
 def built():
     return build_program(FineTuned())
+
+
+def test_the_check_computes_no_gradients_of_frozen_layers():
+    passes = []
+
+    @tf.custom_gradient
+    def counted(x):
+        return tf.identity(x), lambda gradient: passes.append(1) or gradient
+
+    def build():
+        front = frozen(Sequential([Input(SHAPE), layers.Flatten(), layers.Dense(4)]))
+        return Sequential([Input(SHAPE), front, layers.Lambda(counted, output_shape=(4,)), layers.Dense(CLASSES)])
+
+    with prepared(FineTuned().changed(models=lambda _: {"head": build}), "head") as model:
+        passes.clear()
+        step = model.reference.step(np.ones((2, *SHAPE), np.float32), np.arange(2), None)
+        assert passes == []
+        assert all(decrease.any() for decrease in step.decreases.values())
+        assert all(variable.value.trainable for variable in model.from_builder.weights)
 
 
 def test_a_program_has_frozen_layers_as_constants(built):
