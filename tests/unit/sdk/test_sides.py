@@ -544,7 +544,7 @@ def test_clients_own_test_sets_do_not_separate_copies(federation):
 
 def test_clients_own_test_sets_do_not_join_a_tasks_test_set(federation, monkeypatch):
     examples = Examples(X[:300], Y[:300], X[300:350], Y[300:350], is_drawn=True)
-    monkeypatch.setattr(task_data, "own_examples", lambda _: examples)
+    monkeypatch.setattr(task_data, "load_seeded_examples", lambda _: examples)
     train(federation, first := task_data.import_data(federation, TASK, task_data.Split(2, 1.0, 0)))
     train(federation, hold_out(federation, TASK.name, 0.2, 0), 2)
     assert task_data.import_data(federation, TASK, task_data.Split(2, 1.0, 0)) == first
