@@ -28,7 +28,8 @@ if TYPE_CHECKING:
     from edgetrain.sdk.models.converting import export
     from edgetrain.sdk.models.encoding import encode, encode_columns
     from edgetrain.sdk.models.evaluating import evaluate
-    from edgetrain.sdk.models.predictions import Predictions, predict
+    from edgetrain.sdk.models.predicting import predict
+    from edgetrain.sdk.models.predictions import Predictions
     from edgetrain.sdk.runs.public import Run, Training
     from edgetrain.sdk.runs.results import Result
     from edgetrain.sdk.simulation.simulate import simulate
@@ -104,7 +105,7 @@ __all__ = [
 _MODULES: Final = {
     "simulate": "sdk.simulation.simulate",
     "partition": "sdk.data.partitions",
-    "predict": "sdk.models.predictions",
+    "predict": "sdk.models.predicting",
     "encode": "sdk.models.encoding",
     "encode_columns": "sdk.models.encoding",
     "evaluate": "sdk.models.evaluating",

@@ -26,6 +26,10 @@ from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
+    from edgetrain.sdk.models.documents import PredictionsDocument
+    from edgetrain.sdk.models.predictions import Predictions
+
+if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
 
 #: More output than this waits in a temporary file.
@@ -73,9 +77,9 @@ def predict(
 
     from edgetrain.common.phases import showing_progress
     from edgetrain.common.whole_files import check_writable, save_file
-    from edgetrain.sdk.models import predictions
-    from edgetrain.sdk.models.documents import PredictionsDocument
+    from edgetrain.sdk.models.answering import predict_in_batches
     from edgetrain.sdk.models.explanation_columns import describe_reference
+    from edgetrain.sdk.models.predictions import join_predictions
 
     paths = [from_home(path) for path in inputs or ()]
     if table is not None:
@@ -96,9 +100,9 @@ def predict(
     is_folder = belongs_to_device(folder) or is_model_folder(model)
     if is_folder and version is not None:
         raise UsageError(f"--version is for a task, and {model} is a folder: leave it out")
-    batches: Iterable[predictions.Predictions]
+    batches: Iterable[Predictions]
     if is_folder:
-        batches = predictions.predict_in_batches(folder, rows, threshold or None, explain=explain)
+        batches = predict_in_batches(folder, rows, threshold or None, explain=explain)
     else:
         # The user may have mistyped a folder, so an error about the task also says that there is no such folder.
         with naming_missing_folder(model):
@@ -107,7 +111,7 @@ def predict(
             )
     if as_json:
         # One JSON document needs all answers in memory.
-        joined = predictions.join_predictions(batches)
+        joined = join_predictions(batches)
         batches = [joined]
     # Nothing is printed before the whole input has been read: an error refuses all of it.
     with (
@@ -133,7 +137,23 @@ def predict(
                 # `console.result` adds the last line end again.
                 console.result("".join(lines).removesuffix("\n"))
     if as_json:
-        console.emit(PredictionsDocument.from_result(joined))
+        console.emit(make_document(joined))
+
+
+def make_document(found: "Predictions") -> "PredictionsDocument":
+    """Return what `--json` prints."""
+    from edgetrain.sdk.models.documents import ExplanationDocument, HeadPredictionsDocument, PredictionsDocument
+
+    objects = None if found.objects is None else [[one.row() for one in row] for row in found.objects]
+    heads = {
+        name: HeadPredictionsDocument(labels=one.labels, values=one.values.tolist(), classes=one.classes)
+        for name, one in found.heads.items()
+    }
+    # Each field of the document must be an attribute of `Predictions`. Arrays and objects become lists.
+    fields = {name: getattr(found, name) for name in PredictionsDocument.model_fields}
+    plain = {"values": found.values.tolist(), "lines": found.lines.tolist(), "objects": objects}
+    explanation = None if found.explanation is None else ExplanationDocument.from_result(found.explanation)
+    return PredictionsDocument(**{**fields, **plain, "heads": heads or None, "explanation": explanation})
 
 
 def _append(spool: IO[str], text: str) -> None:

@@ -233,7 +233,7 @@ def keep(
 
 def predicted_digits(model: Path) -> list[str]:
     """Return lines that show the first test digits side by side, each above the model's answer."""
-    from edgetrain.sdk.models.predictions import predict
+    from edgetrain.sdk.models.predicting import predict
     from edgetrain.tasks.registry import get_task
 
     digits = get_task(TASK).load().test_x[:SHOWN]

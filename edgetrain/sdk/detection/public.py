@@ -38,7 +38,7 @@ class LocalDetector:
         Args:
             folder: The folder that `Deployment.models.download` wrote.
         """
-        from edgetrain.sdk.models.predictions import open_predictor
+        from edgetrain.sdk.models.answering import open_predictor
 
         predictor, _, _ = open_predictor(folder)
         if predictor.detector is None:

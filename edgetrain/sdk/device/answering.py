@@ -23,7 +23,8 @@ from edgetrain.federated.fleet.health import describe_cause
 from edgetrain.inputs.encoders import EncodedInputs
 from edgetrain.models.inference.answers import Answers
 from edgetrain.models.inference.predictor import Predictor
-from edgetrain.sdk.models.predictions import Predictions, answer_in_batches, join_predictions
+from edgetrain.sdk.models.answering import answer_in_batches
+from edgetrain.sdk.models.predictions import Predictions, join_predictions
 
 
 def answer_rows(running: Running, rows: Any, device: Device | None = None) -> Predictions:

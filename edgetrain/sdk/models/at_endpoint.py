@@ -18,12 +18,8 @@ from edgetrain.contracts import DetectorSpec, Manifest, ServedPointer, TaskSpec
 from edgetrain.errors import ModelNotFound, ServiceBusy
 from edgetrain.models.evaluation.verdicts import find_rare_class
 from edgetrain.models.inference.explanations import Explainer
-from edgetrain.sdk.models.predictions import (
-    Predictions,
-    answer_in_batches,
-    join_predictions,
-    replace_answers_thresholds,
-)
+from edgetrain.sdk.models.answering import answer_in_batches, replace_answers_thresholds
+from edgetrain.sdk.models.predictions import Predictions, join_predictions
 from edgetrain.server.setup.pretrained import FIRST_VERSION
 from edgetrain.server.state.central.endpoints import SageMakerEndpoints, not_promoted
 from edgetrain.server.state.central.served_model import OtherVersion, ServedModel, find_description

@@ -93,7 +93,7 @@ class CoefficientTable(Sequence[Coefficient]):
         Raises:
             ExtraMissing: pandas is not installed.
         """
-        from edgetrain.sdk.models.prediction_arrays import import_pandas
+        from edgetrain.sdk.models.predictions import import_pandas
 
         frame = import_pandas().DataFrame([*map(astuple, self)], columns=COLUMNS)
         return frame.astype(dict.fromkeys(("ratio", "ratio_low", "ratio_high", "rows"), float))

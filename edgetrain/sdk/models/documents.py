@@ -15,7 +15,6 @@ from edgetrain.contracts.verdicts import Comparison, Verdict
 
 if TYPE_CHECKING:
     from edgetrain.models.inference.explanations import Explanation
-    from edgetrain.sdk.models.predictions import Predictions
 
 
 class ModelVersion(Version):
@@ -245,20 +244,6 @@ class PredictionsDocument(Document):
         "If the model has several outputs: the answers of each."
     )
     explanation: ExplanationDocument | None = optional("With `--explain`.")
-
-    @classmethod
-    def from_result(cls, found: "Predictions") -> Self:
-        """Return the document of a result."""
-        objects = None if found.objects is None else [[one.row() for one in row] for row in found.objects]
-        heads = {
-            name: HeadPredictionsDocument(labels=one.labels, values=one.values.tolist(), classes=one.classes)
-            for name, one in found.heads.items()
-        }
-        # Each field of this document must be an attribute of `Predictions`. Arrays and objects become lists.
-        fields = {name: getattr(found, name) for name in cls.model_fields}
-        plain = {"values": found.values.tolist(), "lines": found.lines.tolist(), "objects": objects}
-        explanation = None if found.explanation is None else ExplanationDocument.from_result(found.explanation)
-        return cls(**{**fields, **plain, "heads": heads or None, "explanation": explanation})
 
 
 #: Name of the schema's file -> the document.

@@ -17,8 +17,8 @@ from edgetrain.inputs.tables.columns import Columns
 from edgetrain.inputs.tables.layout import find_input_columns, split_by_column
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.sdk.arguments.data_options import attach_options
+from edgetrain.sdk.models.answering import open_predictor
 from edgetrain.sdk.models.inputs import read_parts
-from edgetrain.sdk.models.predictions import open_predictor
 from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:

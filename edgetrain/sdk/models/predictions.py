@@ -1,70 +1,48 @@
-"""`edgetrain.predict`, which applies a model to raw input, and `Predictions`, its result.
+"""`Predictions`, the answers of a model, and their forms: an array, a DataFrame and a CSV file.
 
-`open_predictor` loads the model from a folder. `answer_in_batches` reads and encodes the input as the training data
-were, and has each batch answered; it takes the answering function as an argument, so that endpoints and devices use it,
-too. `join_predictions` puts the batches together.
+These fields decide the form of an answer:
 
-A *log* is a time series. Logs and sounds are *recordings*, which are cut into *windows* that each get an answer. A
-window's *span* says where it is in its recording. A *head* is one of a model's several outputs. *Steps* are the places
-within one input that each get an answer, such as pixels. A model's *interface* describes its input and its answers.
-A device's *personal* model is the shared version, adapted to that device's examples.
-
-`edgetrain.clients.device.installed` is imported within functions, because only a device's folder needs it.
+- `values` is [rows, labels], with a probability, a predicted number or a detector's best score for each of `labels`. It
+  is [rows, *steps, labels] if each time step or pixel of an example has its own answer.
+- `classes` has the name of each row's class, or is None if a row has no single class. The name is empty for *silence*,
+  a window of sound that gets no class.
+- `objects` has a detector's objects in each image, and is None for other models.
+- `outputs` describes the *heads* of a model with several outputs. `values` then has the numbers of all in one row.
 """
 
 import csv
-import tempfile
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+import re
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property, partial
-from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Literal, TextIO, Unpack
+from functools import cached_property
+from importlib import import_module
+from typing import Any, Final, Literal, TextIO
 
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain import keys
-from edgetrain.clients.device.home import belongs_to_device
 from edgetrain.common.array_types import Array
 from edgetrain.common.decisions import decide_classes
-from edgetrain.common.quiet import quiet
-from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.common.text.figures import counted
-from edgetrain.common.text.names import listed
-from edgetrain.common.text.option_words import get_words, option
-from edgetrain.common.text.paths import from_home
-from edgetrain.common.text.printable import FORMULA, cut_long_lists, escape_controls, shortened
+from edgetrain.common.text.printable import FORMULA, escape_controls, shortened
 from edgetrain.contracts import Kind
 from edgetrain.contracts.heads import Head
-from edgetrain.contracts.predictions import ModelInterface
-from edgetrain.contracts.trainers import without_onnx
-from edgetrain.errors import ProgramInvalid, UsageError
-from edgetrain.inputs.encoders import EncodedInputs, InputEncoder
-from edgetrain.inputs.examples import SPAN_FIELDS, Span
+from edgetrain.errors import ExtraMissing
 from edgetrain.inputs.tables.cells import is_number
 from edgetrain.models.detection.detections import Detection
-from edgetrain.models.evaluation.probabilities import RATIO_RULE
-from edgetrain.models.evaluation.verdicts import find_rare_class
-from edgetrain.models.inference.answers import Answers
-from edgetrain.models.inference.explanations import Explainer, Explanation, join_explanations
-from edgetrain.models.inference.outliers import Outliers, describe_outliers, join_outliers
-from edgetrain.models.inference.predictor import Predictor
-from edgetrain.sdk.arguments.data_options import attach_options
+from edgetrain.models.inference.answers import MULTILABEL_THRESHOLD, split_head_values
+from edgetrain.models.inference.explanations import Explanation, join_explanations
 from edgetrain.sdk.models.array_operations import ArrayOperations
 from edgetrain.sdk.models.explanation_columns import list_explanation_columns, make_unique
-from edgetrain.sdk.models.folder_checks import FOR_PREDICTIONS, check_model_files, make_changed_error
-from edgetrain.sdk.models.head_predictions import list_head_columns, split_predictions
-from edgetrain.sdk.models.inputs import read_parts
-from edgetrain.sdk.models.prediction_arrays import make_array, make_frame
-from edgetrain.sdk.models.recording_notes import RecordingNotes
-from edgetrain.sdk.models.saved_files import enter_job_folder, read_folder_manifest
-from edgetrain.sdk.wording.boundary import word_for_python
-
-if TYPE_CHECKING:
-    from edgetrain.sdk.argument_types import RowsLike, ThresholdsLike
-    from edgetrain.sdk.arguments.keywords import PredictOptions
 
 BOX: Final = ("xmin", "ymin", "xmax", "ymax")
+#: Numbers as Python writes them, so that `007` and `1.50` stay names. The integers fit into int64.
+INTEGER: Final = re.compile(r"0|-?[1-9][0-9]{0,17}")
+DECIMAL: Final = re.compile(r"-?(0|[1-9][0-9]{0,8})(\.(0|[0-9]{0,5}[1-9]))?")
+BOOLEANS: Final = {"false": False, "true": True}
+#: The column of a DataFrame with the answer, and the beginning of those with the probabilities.
+PREDICTION: Final = "prediction"
+PROBABILITY: Final = "probability_"
 
 
 @dataclass(frozen=True, eq=False, repr=False)
@@ -258,292 +236,6 @@ class Predictions(ArrayOperations):
                 yield [*place, step, *predicted, *(f"{value:.7g}" for value in values)]
 
 
-@word_for_python()
-def predict(
-    model: str | Path,
-    rows: "RowsLike",
-    *,
-    thresholds: "ThresholdsLike | None" = None,
-    explain: bool = False,
-    **options: "Unpack[PredictOptions]",
-) -> Predictions:
-    """Apply a model to new rows, arrays, images, logs or sounds, on this machine.
-
-    They are read and encoded as its training data were.
-
-    Args:
-        model: The folder of a downloaded version, of a simulation, or of a device.
-            If a device runs several tasks, add `/tasks/TASK`.
-        rows: A table's file, a DataFrame, a dict of columns, a list of dicts, or `DataOptions(csv=FILE, ...)`;
-            an array, or its `.npy` or `.npz` file; the file or the bytes of an image or a sound, or a list of them;
-            or a folder of such files. It needs no labels.
-        thresholds: A classifier's, in place of its own: `{"fails": 0.1}`, or only `0.1` for
-            the rare one of two classes. The classes that are left out share the rest of 1 in their present proportions.
-            The largest probability / threshold wins.
-        explain: Add each column's contribution to each answer, as `explanation`. This is for trees and regressions.
-        **options: Those of `DataOptions` that say how a table or a log is read, such as `missing` and `rate`.
-
-    Raises:
-        UsageError: The folder has no model, the model does not take such input,
-            or a column is missing or has an invalid cell.
-    """
-    return join_predictions(predict_in_batches(model, attach_options(rows, options), thresholds, explain=explain))
-
-
-def predict_in_batches(
-    model: str | Path, rows: "RowsLike", thresholds: "ThresholdsLike | None" = None, *, explain: bool = False
-) -> Iterator[Predictions]:
-    """Yield the result of `predict` in pieces, so that a long table or recording needs bounded memory."""
-    predictor, folder, version = open_predictor(model)
-    if version is None:
-        return _predict_opened(predictor, folder, version, rows, thresholds, explain=explain)
-    # Only a device's folder gives a version.
-    if explain:
-        raise UsageError(
-            f"{option('explain')} needs a model's weights, which the device in {model} does not install: "
-            "leave it out, or explain the folder of `edgetrain models download`"
-        )
-    return _predict_as_device(predictor, folder, version, rows, thresholds)
-
-
-def _predict_as_device(
-    shared: Predictor, folder: Path, version: int, rows: "RowsLike", thresholds: "ThresholdsLike | None"
-) -> Iterator[Predictions]:
-    """Answer with the version in a device's `folder`, or with its personal model if the device does."""
-    from edgetrain.clients.device.installed import find_personal_predictor
-
-    notes: list[str] = []
-    with quiet():  # LiteRT prints a greeting
-        personal = find_personal_predictor(folder, notes.append)
-    if personal is not None:
-        notes.append(f"These are the answers of the device's personal model of version {version}")
-    batches = _predict_opened(personal or shared, folder, version, rows, thresholds)
-    return (
-        replace(
-            batch,
-            model="shared" if personal is None else "personal",
-            # Only the first batch gets these notes.
-            notes=(*(() if position else notes), *batch.notes),
-        )
-        for position, batch in enumerate(batches)
-    )
-
-
-def _predict_opened(
-    predictor: Predictor,
-    folder: Path,
-    version: int | None,
-    rows: "RowsLike",
-    thresholds: "ThresholdsLike | None",
-    *,
-    explain: bool = False,
-) -> Iterator[Predictions]:
-    """Yield the batches of a loaded model, each with the `version`."""
-    # A single number as threshold belongs to the rarer of two classes, which only the manifest shows.
-    rare = None
-    if thresholds is not None and (manifest := read_folder_manifest(folder)) is not None:
-        rare = find_rare_class(manifest)
-    answer = replace_answers_thresholds(predictor.answer_examples, predictor.interface, thresholds, rare)
-    explainer = Explainer(predictor.spec, predictor.encoder, partial(_read_model_file, folder)) if explain else None
-    batches = answer_in_batches(predictor.encoder, rows, answer, explainer)
-    return (replace(batch, version=version) for batch in batches)
-
-
-def _read_model_file(folder: Path, name: str) -> bytes:
-    """Return a file that a folder may lack although its model has loaded."""
-    try:
-        return (folder / name).read_bytes()
-    except OSError as error:
-        raise make_changed_error(folder / name) from error
-
-
-def open_predictor(model: str | Path) -> tuple[Predictor, Path, int | None]:
-    """Load the model in a user's or a device's folder. Also return the folder of its files, and a device's version.
-
-    Raises:
-        UsageError: there is no model, or it is damaged.
-    """
-    folder, version = _find_device_version(model) or (_find_model_folder(model), None)
-    if version is None:  # a device has already checked the files that it installed
-        check_model_files(folder, FOR_PREDICTIONS)
-    return _load_predictor(folder), folder, version
-
-
-def _load_predictor(folder: Path) -> Predictor:
-    """Load a model. An invalid one is a `UsageError`, because the user has chosen its folder."""
-    try:
-        with quiet():  # LiteRT prints a greeting
-            # With `in_batches`, a table's model answers many rows at once. The folder must exist while it is used.
-            return Predictor(folder, in_batches=True)
-    except ProgramInvalid as error:
-        raise UsageError(str(error)) from error
-
-
-def replace_answers_thresholds(
-    answer: Callable[[EncodedInputs], Answers],
-    interface: ModelInterface,
-    thresholds: "ThresholdsLike | None",
-    rare: str | None,
-) -> Callable[[EncodedInputs], Answers]:
-    """Return a function that answers as `answer` does, but decides the classes by the caller's `thresholds`.
-
-    Args:
-        answer: The model's own answering function. It is returned as it is if `thresholds` is None.
-        interface: What the model takes and answers.
-        thresholds: As in `predict`.
-        rare: The rare one of two classes, to which a single number as threshold belongs.
-
-    Raises:
-        UsageError: they do not fit the model with this `interface`.
-    """
-    if thresholds is None:
-        return answer
-    chosen = interface.model_copy(update={"thresholds": choose_thresholds(interface, thresholds, rare)})
-    # `Answers` decides the classes by the thresholds of its interface, so replacing that is enough.
-    return lambda examples: replace(answer(examples), interface=chosen)
-
-
-def _find_device_version(model: str | Path) -> tuple[Path, int] | None:
-    """Return the folder and number of the version that a device runs; None if `model` is not a device's folder."""
-    path = from_home(model)
-    if not belongs_to_device(path):
-        return None
-    from edgetrain.clients.device.installed import find_installed, find_task_folder, make_no_version_error
-
-    if (installed := find_installed(find_task_folder(path))) is None:
-        raise make_no_version_error(path)
-    folder, manifest = installed
-    return folder, manifest.version
-
-
-def _find_model_folder(model: str | Path) -> Path:
-    """Return the folder with the model's files. A simulation has a `model.tflite` among its published versions."""
-    folder = enter_job_folder(from_home(model))
-    found = [folder / name for name in (keys.MODEL_FILE, keys.ONNX_SPEC_FILE) if (folder / name).is_file()][:1]
-    # A simulation's folder has a copy of ModelsBucket in `models`, so a version is in `models/models/TASK/VERSION`.
-    found = found or sorted(folder.glob(f"models/*/*/*/{keys.MODEL_FILE}"))
-    # The next two errors are for a trainer: a task's own training code, whose model predicts only as an ONNX export.
-    if not found and (folder / "export" / keys.ONNX_FILE).is_file():
-        raise UsageError(
-            f"the {keys.ONNX_FILE} in {folder / 'export'} has failed its check when it was exported: "
-            "correct what that message named in the trainer's export, and download or simulate it again"
-        )
-    if not found and any(
-        any(folder.glob(name))
-        for name in (keys.STATE_DICT_FILE, keys.TRAINER_FILE, f"models/*/*/*/{keys.TRAINER_FILE}")
-    ):
-        raise UsageError(without_onnx(f"the task in {model}", "download or simulate it again, by its file"))
-    if len(found) != 1 or not any(found[0].with_name(name).is_file() for name in (keys.SPEC_FILE, keys.DETECTOR_FILE)):
-        raise UsageError(
-            f"{model} has no {keys.MODEL_FILE} with its {keys.SPEC_FILE}: "
-            "expected the folder of `edgetrain models download` or `edgetrain simulate --save`"
-        )
-    return found[0].parent
-
-
-def predict_from_files(
-    files: Mapping[str, bytes], rows: Any, thresholds: "ThresholdsLike | None" = None, *, explain: bool = False
-) -> Predictions:
-    """Do the same as `predict` with a version's files in memory."""
-    return join_predictions(predict_batches_from_files(files, rows, thresholds, explain=explain))
-
-
-def predict_batches_from_files(
-    files: Mapping[str, bytes], rows: Any, thresholds: "ThresholdsLike | None" = None, *, explain: bool = False
-) -> Iterator[Predictions]:
-    """Do the same as `predict_in_batches` with a version's files in memory."""
-    with tempfile.TemporaryDirectory(prefix="edgetrain-") as folder:
-        for name, body in files.items():
-            Path(folder, name).write_bytes(body)
-        found = _find_model_folder(folder)
-        yield from _predict_opened(_load_predictor(found), found, None, rows, thresholds, explain=explain)
-
-
-def answer_in_batches(
-    encoder: InputEncoder, data: Any, answer: Callable[[EncodedInputs], Answers], explainer: Explainer | None = None
-) -> Iterator[Predictions]:
-    """Read and encode an input, and yield what `answer` gives for each batch, with its place in the input.
-
-    The last batch has the notes on the outliers of all, and on what was irregular in several recordings.
-    """
-    # A part is the input for one call of the encoder, such as a table or one of several recordings.
-    parts = read_parts(encoder, data)
-    interface = encoder.interface
-    has_class = interface.kind == "classification" and not interface.steps
-    # Faults in short tables and in arrays show here, before the first answer. Longer input is read as its batches are
-    # consumed.
-    encoded = [encoder.encode(part.inputs, get_words()) for part in parts.parts]
-    # Each batch is held back until the next one exists, because the last one gets the notes on the whole input.
-    held: Predictions | None = None
-    outliers: tuple[Outliers, ...] = ()
-    totals = RecordingNotes()
-    first_has_series: bool | None = None
-    for part, batches in zip(parts.parts, encoded, strict=True):
-        done = 0
-        # With several recordings, `watch` adds up their notes, and skips one that has no whole window.
-        for batch in totals.watch(batches, part.files[0]) if len(encoded) > 1 else batches:
-            if held is not None:
-                yield held
-            named = replace(batch, files=tuple(part.files or ()))
-            answers = answer(named)
-            # Recordings that were given as bytes have no file names, so their positions (`instances`) are used.
-            files = tuple(part.files or map(str, batch.instances))
-            outliers = join_outliers([*outliers, *answers.outliers])
-            times = _collect_span_fields(batch.spans)
-            cut = answers.describe_cut(listed([named.name_row(row) for row in answers.cut_rows]))
-            held = Predictions(
-                answers.labels,
-                answers.values,
-                tuple(name or "" for name in answers.choose_classes()) if has_class else None,
-                np.arange(done, done + len(batch)) if batch.table is None else batch.table.lines,
-                (*parts.notes, *map(cut_long_lists, batch.notes), *cut, *_explain_outweighed_classes(answers)),
-                # A single file is repeated for each of its rows.
-                files * len(batch) if len(files) == 1 else files or None,
-                answers.detections,
-                starts=times.get("start"),
-                ends=times.get("end"),
-                at=times.get("at"),
-                thresholds=answers.interface.thresholds,
-                kind=interface.kind,
-                outputs=interface.heads or (),
-                series=times.get("series"),
-                explanation=None if explainer is None else explainer.explain(named),
-            )
-            if first_has_series is None:
-                first_has_series = held.series is not None
-            if first_has_series != (held.series is not None):
-                raise UsageError("only some of the logs have a column that names their series: predict them separately")
-            # A DataFrame's `lines` are the positions of its rows. A window has a span of many rows, and so no label of
-            # the index.
-            if parts.index is not None and not batch.spans:
-                held = replace(held, row_index=parts.index[held.lines])
-            done += len(batch)
-    if held is not None:
-        yield replace(held, notes=(*held.notes, *totals.remarks.sentences(), *describe_outliers(outliers)))
-    elif totals.first_refusal is not None:  # all recordings were skipped
-        raise totals.first_refusal
-
-
-def _collect_span_fields(spans: Sequence[Span]) -> dict[str, tuple[Any, ...]]:
-    """Return a column for each field that the spans of one recording have."""
-    # The inner `zip` turns the spans into columns. Without spans there are none, so the outer one is not strict.
-    columns = zip(SPAN_FIELDS, zip(*spans, strict=True), strict=False)
-    return {name: column for name, column in columns if column[0] is not None}
-
-
-def _explain_outweighed_classes(answers: Answers) -> tuple[str, ...]:
-    """Return a note on how thresholds decide, if an answer could surprise the user.
-
-    That is so if the model has three or more classes, and several reach their thresholds in one answer, because only
-    one of them can win.
-    """
-    thresholds = answers.interface.thresholds
-    if thresholds is None or len(thresholds) < 3:
-        return ()
-    reached = np.count_nonzero(answers.values >= np.asarray(thresholds), axis=-1)
-    return (RATIO_RULE,) if (reached > 1).any() else ()
-
-
 def join_predictions(pieces: Iterable[Predictions]) -> Predictions:
     """Return the answers for the batches of an input as one result."""
     batches = [*pieces]
@@ -581,3 +273,156 @@ def as_spreadsheet_text(text: str) -> str:
     """
     text = escape_controls(text)
     return text if is_number(text) else FORMULA.sub("'", text)
+
+
+def split_predictions(whole: Predictions) -> dict[str, Predictions]:
+    """Return the predictions of each head by its name, as if it were a model of its own."""
+    by_head = {}
+    for head, values in split_head_values(whole.outputs, whole.kind, whole.values):
+        classes = None
+        # `values` is [rows, *steps, labels]. With steps, a row has no single class. Heads have no thresholds, so the
+        # most likely class wins.
+        if head.kind == "classification" and not head.steps:
+            classes = tuple(head.labels[at] for at in decide_classes(values, None).tolist())
+        by_head[head.name] = replace(
+            whole, labels=head.labels, values=values, classes=classes, kind=head.kind, outputs=()
+        )
+    return by_head
+
+
+def list_head_columns(whole: Predictions) -> list[tuple[str, Array]]:
+    """Return the titles and the cells of a CSV file's columns: each head's class, and its probabilities or numbers.
+
+    A head that is not `is_one_hot` has a single output for two classes, and gets only the probability of the second.
+    """
+    columns: list[tuple[str, Array]] = []
+    for head in whole.outputs:
+        name = head.name
+        # `heads` is the result of `split_predictions`.
+        of_head = whole.heads[head.name]
+        if of_head.kind != "classification":
+            # The labels of such a head already begin with its name. Its `values` are [rows, labels].
+            columns += zip(of_head.labels, of_head.values.T, strict=True)
+            continue
+        # [rows, steps, labels]. A head with one class for each row has a single step, which its titles do not name.
+        steps = of_head.values.reshape(len(of_head), -1, len(of_head.labels))
+        for step in range(steps.shape[1]):
+            title = name if of_head.classes is not None else f"{name}_{step}"
+            columns.append(
+                (f"{title}_prediction", np.array(of_head.labels, object)[decide_classes(steps[:, step], None)])
+            )
+            if not head.is_one_hot:
+                columns.append((title, steps[:, step, 1]))
+            else:
+                columns += [(f"{title}_{label}", steps[:, step, at]) for at, label in enumerate(of_head.labels)]
+    return columns
+
+
+def parse_labels(labels: Sequence[str]) -> Array:
+    """Return the classes in the type that all their names spell: integers, numbers, booleans, or else text.
+
+    pandas reads such a column in the same way, so the answers can be compared with the user's labels.
+    """
+    readings = (
+        (INTEGER.fullmatch, int),
+        (DECIMAL.fullmatch, float),
+        (lambda name: name.lower() in BOOLEANS, lambda name: BOOLEANS[name.lower()]),
+    )
+    for fits, parse in readings:
+        # Names such as `1` and `1.0` would become one value, so they stay text.
+        if all(map(fits, labels)) and len({*map(parse, labels)}) == len(labels):
+            return np.array([*map(parse, labels)])
+    return np.array(labels, object)
+
+
+def make_array(predictions: Predictions, *, as_text: bool = False) -> Array:
+    """Return one answer for each row: a class, a row of classes or numbers, or a detector's objects.
+
+    With `as_text`, classes keep their names. Otherwise `parse_labels` may turn them into numbers or booleans.
+    """
+    values = predictions.values
+    labels = predictions.labels
+    if predictions.heads:  # a column for each head's class, and for each of its labels or numbers
+        return np.column_stack(
+            [make_array(one, as_text=as_text).reshape(len(values), -1) for one in predictions.heads.values()]
+        )
+    if predictions.objects is not None:
+        return np.fromiter(predictions.objects, object, len(values))
+    if predictions.kind == "multilabel":
+        return (values >= MULTILABEL_THRESHOLD).astype(np.int64)
+    # The answers are numbers. A single number for each row becomes a vector.
+    if predictions.classes is None and predictions.kind != "classification":
+        return values[:, 0] if values.shape[1:] == (1,) else values
+    known = np.array(labels, object) if as_text else parse_labels(labels)
+    if predictions.classes is None:  # each step has a class
+        return known[decide_classes(values, predictions.thresholds)]
+    places = {label: at for at, label in enumerate(labels)}
+    # Silence has the empty name. It gets the position after the last class, where None is appended.
+    chosen = np.array([places.get(name, len(labels)) for name in predictions.classes], np.intp)
+    if (chosen == len(labels)).any():  # silence
+        known = np.array([*known.tolist(), None], object)
+    return known[chosen]
+
+
+def import_pandas() -> Any:
+    """Return the module, or raise `ExtraMissing`."""
+    try:
+        return import_module("pandas")  # the user's own: no part of Edgetrain installs it
+    except ModuleNotFoundError as error:
+        raise ExtraMissing("a DataFrame needs pandas, which is not installed: pip install pandas") from error
+
+
+def make_frame(predictions: Predictions) -> Any:
+    """Return a DataFrame with a row for each answer.
+
+    Raises:
+        ExtraMissing: pandas is not installed.
+    """
+    pd = import_pandas()
+    # These columns say where an answer comes from: its file, its series in a long table, the limits of its window, and
+    # the time that a forecast is for.
+    places = {
+        "file": predictions.files,
+        "series": predictions.series,
+        "start": predictions.starts,
+        "end": predictions.ends,
+        "at": predictions.at,
+    }
+    columns: dict[str, Any] = {name: [*column] for name, column in places.items() if column is not None}
+    for name, head in predictions.heads.items():
+        columns |= {f"{name}_{title}": cells for title, cells in _make_answer_columns(head).items()}
+    if not predictions.heads:
+        columns |= _make_answer_columns(predictions)
+    if explaining := list_explanation_columns(predictions.explanation, predictions.values, predictions.thresholds):
+        titles, cells = zip(*explaining, strict=True)
+        columns |= dict(zip(make_unique(titles, columns), cells, strict=True))
+    # A DataFrame that was given keeps its index. Rows that are neither windows nor named by files get their line
+    # numbers.
+    index = predictions.row_index
+    if index is None and predictions.starts is None and predictions.files is None:
+        index = pd.Index(predictions.lines, name="line")
+    return pd.DataFrame(columns, index=index)
+
+
+def _make_answer_columns(predictions: Predictions) -> dict[str, Array]:
+    """Return the columns with the answers and the probabilities of a model with one output, or of one head."""
+    answers = make_array(predictions)
+    values = predictions.values
+    labels = predictions.labels
+    columns = {PREDICTION: _make_column(answers)}
+    # `kind` is None if it is unknown. Answers without classes or objects then count as numbers.
+    is_numbers = predictions.classes is None and predictions.kind in (None, "regression")
+    if is_numbers and predictions.objects is None:
+        # Several named numbers get a column each, in place of one column of arrays.
+        if len(labels) > 1 and values.shape[-1] == len(labels):
+            del columns[PREDICTION]
+            columns |= {f"{PREDICTION}_{label}": _make_column(values[..., at]) for at, label in enumerate(labels)}
+    else:
+        prefix = PROBABILITY if predictions.objects is None else "score_"
+        columns |= {f"{prefix}{label}": _make_column(values[..., at]) for at, label in enumerate(labels)}
+    return columns
+
+
+def _make_column(array: Array) -> Array:
+    """Return one cell for each row. Several values of a row become an array in its cell."""
+    return array if array.ndim == 1 else np.fromiter(array, object, len(array))

@@ -198,7 +198,7 @@ class Models:
         """
         from edgetrain.contracts import TaskSpec
         from edgetrain.models.inference.versions import explain_unusable, list_needed_files
-        from edgetrain.sdk.models.predictions import predict_batches_from_files
+        from edgetrain.sdk.models.answering import predict_batches_from_files
         from edgetrain.sdk.models.registry import fetch_version_files
         from edgetrain.server.state.live_version import read_served_pointer
         from edgetrain.storage.base import parse_record

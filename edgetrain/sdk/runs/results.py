@@ -413,7 +413,7 @@ class Result:
             **options: The data options of `edgetrain.predict`.
         """
         from edgetrain.common.text.chosen_thresholds import name_chosen_thresholds
-        from edgetrain.sdk.models.predictions import predict_from_files
+        from edgetrain.sdk.models.answering import predict_from_files
 
         rows = attach_options(rows, options)
         if thresholds is not None:

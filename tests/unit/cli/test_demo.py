@@ -60,7 +60,7 @@ def playing(process, deployment, monkeypatch):
     monkeypatch.setattr(building, "load_or_build", lambda task, model=None, **_: built(task, model))
     monkeypatch.setattr(edgetrain.sdk.cloud.federation, "connect", lambda _connection: federation)
     answers = Predictions(tuple("0123456789"), np.full((5, 10), 0.91), tuple("31415"), np.arange(5), ())
-    monkeypatch.setattr("edgetrain.sdk.models.predictions.predict", lambda _model, _digits: answers)
+    monkeypatch.setattr("edgetrain.sdk.models.predicting.predict", lambda _model, _digits: answers)
     made = Playing(federation, process, deployment)
     made.with_accuracies(*CLIMBING)
     return made

@@ -18,7 +18,7 @@ from edgetrain.errors import UsageError
 from edgetrain.inputs.tables import text_rows
 from edgetrain.models.runtime import row_batches
 from edgetrain.models.runtime.frozen_model import FrozenModel
-from edgetrain.sdk.models.predictions import predict_in_batches
+from edgetrain.sdk.models.answering import predict_in_batches
 from edgetrain.sdk.simulation import joined_sums, kept_files
 from edgetrain.sdk.simulation.baselines import measuring, rows
 from tests.helpers.advice import read_next

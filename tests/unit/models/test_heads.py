@@ -10,6 +10,7 @@ from scipy.special import expit, softmax
 from sklearn.metrics import accuracy_score, f1_score, mean_absolute_error, roc_auc_score
 
 import edgetrain
+from edgetrain.cli.commands.predict import make_document
 from edgetrain.contracts import ClientSettings, Lineage, TaskSpec, TensorSpec
 from edgetrain.contracts.heads import Head
 from edgetrain.contracts.predictions import PredictionsReply
@@ -25,7 +26,6 @@ from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.runtime.metrics import evaluation
 from edgetrain.models.runtime.metrics.assessing import assess_answers
 from edgetrain.models.runtime.metrics.tallies import assess_tally, metrics_of, tally_answers
-from edgetrain.sdk.models.documents import PredictionsDocument
 from edgetrain.sdk.models.predictions import Predictions, join_predictions
 from edgetrain.server.reports.verdict import how_good
 from tests.helpers.heads import TEAMS, make_tickets
@@ -206,8 +206,6 @@ def test_predictions_have_each_head_in_arrays_tables_and_json():
     table = pd.read_csv(io.StringIO(file.getvalue()))
     assert [*table] == ["line", "urgent_prediction", "urgent", "team_prediction", *SPEC.labels[1:]]
     np.testing.assert_allclose(table["urgent"], expit(OUTPUTS[:, 0]), atol=1e-6)
-    assert (
-        table["team_prediction"].tolist() == [*PredictionsDocument.from_result(found).heads["team"].classes] == [*teams]
-    )
+    assert table["team_prediction"].tolist() == [*make_document(found).heads["team"].classes] == [*teams]
     with pytest.raises(KeyError, match="no head 'teams': expected urgent, team, hours"):
         found["teams"]

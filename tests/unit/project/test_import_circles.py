@@ -29,9 +29,6 @@ def test_there_is_no_circle_for_type_checkers_either() -> None:
     graph = grimp.build_graph("edgetrain", cache_dir=None)
     for public in graph.find_modules_directly_imported_by("edgetrain"):
         graph.remove_import(importer="edgetrain", imported=public)
-    # These hold parts of the methods of `Predictions`, and name that class only as their argument's type.
-    for part in ("head_predictions", "prediction_arrays"):
-        graph.remove_import(importer=f"edgetrain.sdk.models.{part}", imported="edgetrain.sdk.models.predictions")
     assert circle_in(graph) == []
     graph.add_import(importer="edgetrain.datasets.from_options", imported="edgetrain.datasets.options")
     assert "edgetrain.datasets.options" in circle_in(graph)

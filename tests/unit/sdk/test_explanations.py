@@ -20,7 +20,7 @@ from edgetrain.federated.learners.trees import shapley
 from edgetrain.federated.learners.trees.features import Feature
 from edgetrain.federated.learners.trees.forest import Forest
 from edgetrain.federated.weights import decode
-from edgetrain.sdk.models.predictions import predict_from_files, predict_in_batches
+from edgetrain.sdk.models.answering import predict_from_files, predict_in_batches
 from tests.helpers.fakes.workers import without_workers
 
 __all__ = ["without_workers"]  # a fixture

@@ -20,7 +20,7 @@ from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.raw_inputs import name_reference_columns
 from edgetrain.models.inference.reading import read_body
 from edgetrain.models.inference.references import sample_reference
-from edgetrain.sdk.models.predictions import predict
+from edgetrain.sdk.models.predicting import predict
 from edgetrain.sdk.models.registry import stage_files
 from edgetrain.sdk.models.saved_files import update_model_folder
 from edgetrain.tables import Category, Columns, Date, Number, Text
