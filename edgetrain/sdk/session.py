@@ -12,7 +12,7 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NoReturn
 
 from edgetrain.common.reporter import Reporter
 from edgetrain.errors import TaskNotFound, UsageError
@@ -140,3 +140,12 @@ class Session:
             return self.find_task(typed)
         except TaskNotFound as error:
             raise TaskNotFound(f"{error}; for a task of your own, give its file or its Keras model") from error
+
+
+def open_offline_session(reporter: Reporter) -> Session:
+    """Return a session for saved folders, which finds tasks but has no cloud. It raises if it is asked to connect."""
+    return Session(_refuse_cloud, reporter)
+
+
+def _refuse_cloud() -> NoReturn:
+    raise AssertionError("a saved folder is converted without a cloud")

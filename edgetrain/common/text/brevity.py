@@ -1,4 +1,4 @@
-"""Keep a command's output on one screen, by joining its notes and showing only some rounds of a long run."""
+"""Keep a command's output on one screen, by joining its notes."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -8,10 +8,6 @@ from edgetrain.common.text.printable import shortened
 
 #: The most lines of one list of notes, and also the most notes of one kind in a line.
 MAX_NOTES: Final = 5
-#: Up to this number, all rounds of a run get a line.
-MAX_ROUNDS: Final = 10
-#: A longer run shows its first round and about this many others.
-SAMPLED_ROUNDS: Final = 5
 
 
 class Detail(str):
@@ -49,12 +45,3 @@ def _summarise(notes: list[str]) -> str:
 
 def _join(sentences: list[str]) -> str:
     return " ".join([*(f"{sentence.removesuffix('.')}." for sentence in sentences[:-1]), sentences[-1]])
-
-
-def is_round_shown(number: int, rounds: int | None) -> bool:
-    """Return whether a round gets a line without `--verbose`. `rounds` is the run's total, or None if it is unknown."""
-    if rounds is None or rounds <= MAX_ROUNDS:
-        # Without a total, no interval can be chosen, so only the first rounds are shown.
-        return number <= MAX_ROUNDS
-    interval = -(-rounds // SAMPLED_ROUNDS)  # rounded up
-    return number in (1, rounds) or number % interval == 0

@@ -22,7 +22,8 @@ model better, in words that follow "Try". A class is *rare* with less than `RARE
 from collections.abc import Mapping
 from typing import Final
 
-from edgetrain.common.text.figures import counted, format_metric, format_percent, name_metric
+from edgetrain.common.text.figures import counted, format_percent
+from edgetrain.common.text.metric_words import format_metric, name_metric
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.warning_label import WARNING
 from edgetrain.contracts import SHORT_METRICS, metric_of

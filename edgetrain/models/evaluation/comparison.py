@@ -12,7 +12,7 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from edgetrain.common.text.figures import format_apart, format_metric, name_metric
+from edgetrain.common.text.metric_words import format_apart, format_metric, name_metric
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.warning_label import WARNING, has_label
 from edgetrain.contracts import AT_SITES, Manifest, metric_of

@@ -17,7 +17,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from edgetrain.common.client_results import rank_evaluations
-from edgetrain.common.text.figures import format_metric, name_metric
+from edgetrain.common.text.metric_words import format_metric, name_metric
 from edgetrain.contracts import ReportedRound, RunRecord, TaskSpec, metric_of
 from edgetrain.contracts.assessment import Assessment, PublishedResult, TestedBy
 from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument

@@ -13,7 +13,8 @@ all metrics except the loss and those named in `uncorrected`. `owners` have repo
 have not.
 """
 
-from edgetrain.common.text.figures import counted, format_percent, name_metric
+from edgetrain.common.text.figures import counted, format_percent
+from edgetrain.common.text.metric_words import name_metric
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.warning_label import remove_label
 from edgetrain.contracts.omissions import Omissions

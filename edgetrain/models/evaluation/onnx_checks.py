@@ -15,7 +15,8 @@ from typing import Final
 from pydantic import ValidationError
 
 from edgetrain import keys
-from edgetrain.common.text.figures import counted, format_apart, name_metric
+from edgetrain.common.text.figures import counted
+from edgetrain.common.text.metric_words import format_apart, name_metric
 from edgetrain.common.text.warning_label import WARNING
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.onnx_checks import OnnxCheck

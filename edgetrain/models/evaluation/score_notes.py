@@ -7,7 +7,8 @@ because a model that nearly always gives the same answer can make it perfect.
 from collections.abc import Iterable
 from typing import Final
 
-from edgetrain.common.text.figures import counted, format_metric, name_metric
+from edgetrain.common.text.figures import counted
+from edgetrain.common.text.metric_words import format_metric, name_metric
 from edgetrain.contracts.metrics import BASELINES, is_score
 from edgetrain.contracts.round_metrics import RoundChoice
 

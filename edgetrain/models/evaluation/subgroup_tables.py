@@ -2,7 +2,8 @@
 
 from typing import Final
 
-from edgetrain.common.text.figures import counted, format_metric, format_percent, name_metric, plain
+from edgetrain.common.text.figures import counted, format_percent, plain
+from edgetrain.common.text.metric_words import format_metric, name_metric
 from edgetrain.contracts.metrics import CONCORDANCE
 from edgetrain.contracts.subgroups import GroupResult, MeanAnswer, Subgroups, SubgroupTable
 

@@ -18,7 +18,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.common.text.figures import format_apart, name_metric
+from edgetrain.common.text.metric_words import format_apart, name_metric
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.assessment import Assessment, ClassCounts
 from edgetrain.contracts.probabilities import MAX_NAMED_THRESHOLDS

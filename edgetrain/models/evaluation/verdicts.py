@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.common.text.figures import format_metric, name_metric
+from edgetrain.common.text.metric_words import format_metric, name_metric
 from edgetrain.contracts import Manifest, MetricSpread, ScoredModel
 from edgetrain.contracts.assessment import Assessment, PublishedResult
 from edgetrain.contracts.learners import Regression, Trees

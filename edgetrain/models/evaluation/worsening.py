@@ -11,7 +11,7 @@ fraction of the expected value. For any other metric it is a plain difference.
 import math
 from typing import Final
 
-from edgetrain.common.text.figures import format_metric, name_metric
+from edgetrain.common.text.metric_words import format_metric, name_metric
 from edgetrain.contracts import metric_of
 from edgetrain.contracts.evaluations import Evaluation
 from edgetrain.contracts.results import find_effective

@@ -19,7 +19,8 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array, Float32
-from edgetrain.contracts import SOURCES, TaskSpec
+from edgetrain.common.text.coefficients import mention_test
+from edgetrain.contracts import SOURCES, Manifest, TaskSpec
 from edgetrain.contracts.coefficients import Coefficients
 from edgetrain.errors import ProgramInvalid
 from edgetrain.federated.learners.base import Batch, BatchSums, Learner, Model, StandaloneLearner, Step
@@ -229,3 +230,12 @@ def sum_examples(
         losses.append(np.nan if loss is None else loss * len(inputs))
     mean = float(sum(losses)) / len(x)
     return BatchSums(total, mean if np.isfinite(mean) else None)
+
+
+def tabulate_version(spec: TaskSpec, weights: Mapping[str, Array], manifest: Manifest | None) -> Coefficients | None:
+    """Return a version's table, with the note on its test rows; or None unless it is a regression."""
+    table = tabulate_coefficients(spec, weights)
+    if table is None or manifest is None:
+        return table
+    has_sites = bool(manifest.lineage.sites or manifest.lineage.site_count)
+    return mention_test(table, is_tested=bool(manifest.metrics), has_sites=has_sites)

@@ -1,34 +1,26 @@
-"""A regression's coefficients for Python, and as `coefficients.csv` in a model's folder.
+"""A regression's coefficients for Python.
 
 They are computed from the weights, so every copy of a model has them. The docstrings of `CoefficientTable` and
 `read_coefficients` are published in the Python reference.
 """
 
-import csv
-import io
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import astuple, fields
+from collections.abc import Iterator, Sequence
+from dataclasses import astuple
 from pathlib import Path
-from typing import Any, Final, overload
+from typing import Any, overload
 
 from edgetrain import keys
-from edgetrain.common.array_types import Array
-from edgetrain.common.text.coefficients import list_cells, list_headings, mention_test
+from edgetrain.common.text.coefficients import list_cells, list_headings
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
-from edgetrain.common.text.printable import FORMULA, escape_controls
-from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.contracts.coefficients import Coefficient, Coefficients
 from edgetrain.errors import UsageError
-from edgetrain.inputs.tables.cells import is_number
-from edgetrain.models.runtime.learners import tabulate_coefficients
+from edgetrain.sdk.models.coefficient_files import COLUMNS, tabulate_folder
 from edgetrain.sdk.models.folder_checks import check_model_files
 from edgetrain.sdk.models.saved_files import find_version_folder
 from edgetrain.sdk.models.staged_models import StagedModel
 from edgetrain.sdk.wording.boundary import word_for_python
-
-COLUMNS: Final = tuple(field.name for field in fields(Coefficient))
 
 
 @word_for_python()
@@ -115,32 +107,3 @@ def read_coefficients(model: str | Path) -> CoefficientTable:
     if table is None:
         raise UsageError(f"the model in {model} has no coefficients: expected one of `{option('model', 'regression')}`")
     return CoefficientTable(table)
-
-
-def tabulate_folder(model: StagedModel) -> Coefficients | None:
-    """Return the table of the model in a folder, or None unless it is a regression."""
-    has_files = all((model.folder / name).is_file() for name in (keys.SPEC_FILE, keys.WEIGHTS_FILE))
-    if not has_files or not model.spec.is_regression:
-        return None
-    return tabulate_version(model.spec, model.weights, model.manifest)
-
-
-def tabulate_version(spec: TaskSpec, weights: Mapping[str, Array], manifest: Manifest | None) -> Coefficients | None:
-    """Return a version's table, with the note on its test rows; or None unless it is a regression."""
-    table = tabulate_coefficients(spec, weights)
-    if table is None or manifest is None:
-        return table
-    has_sites = bool(manifest.lineage.sites or manifest.lineage.site_count)
-    return mention_test(table, is_tested=bool(manifest.metrics), has_sites=has_sites)
-
-
-def format_csv(table: Coefficients) -> bytes:
-    """Return `coefficients.csv`. Its numbers have all their digits, and no text is a formula for a spreadsheet."""
-
-    def protect(cell: object) -> object:
-        return FORMULA.sub("'", escape_controls(cell)) if isinstance(cell, str) and not is_number(cell) else cell
-
-    writer = csv.writer(text := io.StringIO(), lineterminator="\n")
-    writer.writerow(COLUMNS)
-    writer.writerows(map(protect, astuple(row)) for row in table.terms)
-    return text.getvalue().encode()

@@ -8,7 +8,6 @@ The docstring of `export` is published in the Python reference.
 """
 
 from pathlib import Path
-from typing import NoReturn
 
 from edgetrain.common.reporter import Reporter, choose_reporter
 from edgetrain.common.text.paths import from_home
@@ -17,7 +16,7 @@ from edgetrain.sdk.models.saved_files import enter_job_folder
 from edgetrain.sdk.models.saving import Format, FormatName, save_model
 from edgetrain.sdk.models.sources import open_saved_folder
 from edgetrain.sdk.models.staged_models import StagedModel
-from edgetrain.sdk.session import Session, format_task_argument
+from edgetrain.sdk.session import format_task_argument, open_offline_session
 from edgetrain.sdk.wording.boundary import word_for_python
 
 
@@ -72,12 +71,3 @@ def export(
         files=done.files,
         int8=done.int8,
     )
-
-
-def open_offline_session(reporter: Reporter) -> Session:
-    """Return a session for saved folders, which finds tasks but has no cloud. It raises if it is asked to connect."""
-    return Session(_refuse_cloud, reporter)
-
-
-def _refuse_cloud() -> NoReturn:
-    raise AssertionError("a saved folder is converted without a cloud")

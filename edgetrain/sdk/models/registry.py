@@ -81,7 +81,7 @@ def _tabulate(federation: Federation, manifest: Manifest) -> Coefficients | None
     if manifest.lineage.learner != Regression.name:
         return None
     from edgetrain.federated.weights import decode
-    from edgetrain.sdk.models.coefficients import tabulate_version
+    from edgetrain.models.runtime.learners import tabulate_version
 
     try:
         files = fetch_version_files(federation, manifest, (keys.SPEC_FILE, keys.WEIGHTS_FILE))

@@ -5,11 +5,12 @@ Jupyter shows it for a simulation's `Result` (`results.py`). The *verdict* says 
 `table` build HTML, as for a run's report.
 """
 
-from edgetrain.common.text.brevity import is_round_shown
-from edgetrain.common.text.figures import counted, format_metric, spell_metric
+from edgetrain.common.text.figures import counted
+from edgetrain.common.text.metric_words import format_metric, spell_metric
 from edgetrain.contracts.metrics import means_words
 from edgetrain.federated.privacy.conditions import list_caveats
 from edgetrain.sdk.runs.documents import RunDocument
+from edgetrain.sdk.runs.shown_rounds import is_round_shown
 from edgetrain.server.reports import coefficients
 from edgetrain.server.reports.baselines import build_section
 from edgetrain.server.reports.markup import element, table

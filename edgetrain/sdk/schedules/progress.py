@@ -9,11 +9,11 @@ import time
 from collections.abc import Iterator
 from typing import Final
 
-from edgetrain.common.text.brevity import is_round_shown
 from edgetrain.common.text.turnout import describe_missing, describe_wait
 from edgetrain.contracts.schedules import Attempt
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.runs.awaited_devices import name_awaited_devices
+from edgetrain.sdk.runs.shown_rounds import is_round_shown
 from edgetrain.server.history.rounds import RunHistory
 from edgetrain.server.state.run_history import find_row, read_run_record
 

@@ -1,9 +1,8 @@
-"""What a simulation says about its data when it has read them, and about its model at the end.
+"""What a simulation says about its model at the end.
 
-`Given` has the arguments of `edgetrain.simulate`, and `DataIndex` describes the data after their division among
-clients. A `Verdict` says in sentences how good a model is, and its `assessment` has the scores with their confidence
-intervals. *Caveats* are warnings that the test set may flatter a model. A *standalone* model (`spec.is_standalone`) is
-no network, but boosted trees.
+A `Verdict` says in sentences how good a model is, and its `assessment` has the scores with their confidence intervals.
+*Caveats* are warnings that the test set may flatter a model.
+A *standalone* model (`spec.is_standalone`) is no network.
 """
 
 import shlex
@@ -15,26 +14,13 @@ from edgetrain.common.text.option_words import option
 from edgetrain.contracts import DataIndex, TaskSpec
 from edgetrain.contracts.metrics import metric_of
 from edgetrain.contracts.verdicts import Verdict
-from edgetrain.datasets.arrays.in_memory import ArraySource
 from edgetrain.models.evaluation.stronger_model import GOOD_ACCURACY
-from edgetrain.sdk.arguments.arrays import is_pooled
-from edgetrain.sdk.arguments.given import Given
 from edgetrain.sdk.runs.results import Result
 from edgetrain.sdk.tasks.growth_advice import TaskData
 from edgetrain.tasks.base import Task
-from edgetrain.tasks.partition import ALPHA
 
 #: The scores that reach 1. A model is weak if one of them is below `GOOD_ACCURACY`.
 BOUNDED_SCORES: Final = ("accuracy", "balanced_accuracy", "r2_score")
-
-
-def describe_skew(given: Given, index: DataIndex) -> str:
-    """Return a sentence if arrays were divided unevenly by default, and otherwise "". It begins with a space."""
-    # Data are pooled if they came without owners, so that the simulation had to make up the clients.
-    is_divided = is_pooled(given) and index.source.get("kind") == ArraySource.kind and len(index.clients) > 1
-    if not is_divided or given.options.alpha is not None:
-        return ""
-    return f" Each client has its own mix of labels (alpha={ALPHA}); alpha=1000 divides them evenly."
 
 
 def list_closing_notes(result: Result, task: Task, spec: TaskSpec, index: DataIndex) -> Iterator[str]:

@@ -20,9 +20,11 @@ from edgetrain.common.reporter import Reporter
 from edgetrain.common.temporary_folder import TemporaryFolder
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts import DataIndex, RunInput
+from edgetrain.datasets.arrays.in_memory import ArraySource
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.inputs.declarations import find_settings
+from edgetrain.sdk.arguments.arrays import is_pooled
 from edgetrain.sdk.arguments.given import Given
 from edgetrain.sdk.arguments.opening import open_simulation_inputs
 from edgetrain.sdk.arguments.tasks import is_new_task
@@ -42,7 +44,6 @@ from edgetrain.sdk.simulation.kept_files import (
     estimate_kept_bytes,
     explain_record_errors,
 )
-from edgetrain.sdk.simulation.notes import describe_skew
 from edgetrain.sdk.simulation.tidying import TidyFolder
 from edgetrain.sdk.tasks.growth_advice import TaskData
 from edgetrain.server.rounds.shared import RoundStores
@@ -53,7 +54,7 @@ from edgetrain.server.validation.run import CheckedRun, check_run
 from edgetrain.server.validation.validation import check_task_for_patience
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
-from edgetrain.tasks.partition import Split
+from edgetrain.tasks.partition import ALPHA, Split
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -265,3 +266,12 @@ def _warn_of_size(folder: Path, run: CheckedRun, reporter: Reporter) -> None:
             f"Warning: {folder} will take about {round(size / 1e6, -1):,.0f} MB, with every update of every round. "
             f"{option('save')} keeps only the model, the history and the report."
         )
+
+
+def describe_skew(given: Given, index: DataIndex) -> str:
+    """Return a sentence if arrays were divided unevenly by default, and otherwise "". It begins with a space."""
+    # Data are pooled if they came without owners, so that the simulation had to make up the clients.
+    is_divided = is_pooled(given) and index.source.get("kind") == ArraySource.kind and len(index.clients) > 1
+    if not is_divided or given.options.alpha is not None:
+        return ""
+    return f" Each client has its own mix of labels (alpha={ALPHA}); alpha=1000 divides them evenly."

@@ -19,13 +19,13 @@ from edgetrain.common.whole_files import write_files
 from edgetrain.contracts import TaskSpec
 from edgetrain.errors import UsageError
 from edgetrain.federated.weights import decode
-from edgetrain.sdk.models.converting import open_offline_session
 from edgetrain.sdk.models.exports import Weights
 from edgetrain.sdk.models.model_source import ClientModel, ModelSource
 from edgetrain.sdk.models.saved_files import HISTORY_FILE, REPORT_FILE
 from edgetrain.sdk.models.saving import Format, save_model
 from edgetrain.sdk.models.sources import open_saved_folder, personalize, remake_model_file
 from edgetrain.sdk.models.staged_models import StagedModel
+from edgetrain.sdk.session import open_offline_session
 from edgetrain.storage.base import ObjectStore, find_record
 
 #: Publishing a version may change these fields of `task.json`.

@@ -16,7 +16,7 @@ from math import hypot, sqrt
 from statistics import median
 from typing import Final
 
-from edgetrain.common.text.figures import format_metric, name_metric
+from edgetrain.common.text.metric_words import format_metric, name_metric
 from edgetrain.common.text.names import listed
 from edgetrain.contracts.assessment import ClientResults
 from edgetrain.contracts.yardsticks import FoundExamples, ReleaseTerms, Yardstick

@@ -14,7 +14,8 @@ itself gives each client a model, so the run's scores are those of these models.
 from typing import Final, NamedTuple
 
 from edgetrain.common.text.brevity import Detail
-from edgetrain.common.text.figures import counted, format_metric
+from edgetrain.common.text.figures import counted
+from edgetrain.common.text.metric_words import format_metric
 from edgetrain.contracts import metric_of
 from edgetrain.contracts.assessment import AnswerResults
 from edgetrain.contracts.baselines import INTERRUPTED, Baseline, Baselines, PersonalBaseline

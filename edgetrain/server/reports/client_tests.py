@@ -12,7 +12,7 @@ are HTML; `element` flattens lists of them and skips None. A table's `numbers` a
 from collections.abc import Sequence
 from typing import Final
 
-from edgetrain.common.text.figures import name_metric
+from edgetrain.common.text.metric_words import name_metric
 from edgetrain.contracts import MetricSpread, metric_of
 from edgetrain.contracts.assessment import ClientResult, ClientResults
 from edgetrain.contracts.verdicts import Verdict

@@ -9,7 +9,8 @@ from statistics import median
 from typing import TYPE_CHECKING, Final
 
 from edgetrain import limits
-from edgetrain.common.text.figures import counted, format_percent, name_metric
+from edgetrain.common.text.figures import counted, format_percent
+from edgetrain.common.text.metric_words import name_metric
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import DataIndex, TaskSpec
 from edgetrain.contracts.metrics import main_metric, means_words

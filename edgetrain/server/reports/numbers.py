@@ -10,8 +10,8 @@ from math import floor, log10
 from typing import Final
 
 from edgetrain.common.text.figures import counted as counted
-from edgetrain.common.text.figures import format_metric
 from edgetrain.common.text.figures import plain as plain
+from edgetrain.common.text.metric_words import format_metric
 from edgetrain.contracts import metric_of
 from edgetrain.contracts.heads import TOTAL_LOSS
 from edgetrain.contracts.metrics import noise_words

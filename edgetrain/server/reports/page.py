@@ -22,7 +22,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from edgetrain import __version__
-from edgetrain.common.text.figures import spell_metric
+from edgetrain.common.text.metric_words import spell_metric
 from edgetrain.common.text.printable import shortened
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.baselines import Baselines

@@ -14,7 +14,8 @@ simulation too.
 
 from typing import Final
 
-from edgetrain.common.text.figures import counted, name_metric
+from edgetrain.common.text.figures import counted
+from edgetrain.common.text.metric_words import name_metric
 from edgetrain.contracts import DataIndex, RunInput, TaskSpec
 from edgetrain.contracts.learners import LAST_ROUND_WITHOUT_TREE, LearnerSettings, LearnerSpec, Linear
 from edgetrain.contracts.metrics import is_score

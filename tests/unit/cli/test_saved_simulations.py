@@ -12,13 +12,14 @@ import pytest
 
 import edgetrain
 from edgetrain.common import whole_folders
-from edgetrain.common.text.brevity import Detail, condense, is_round_shown
+from edgetrain.common.text.brevity import Detail, condense
 from edgetrain.common.whole_files import write_files
 from edgetrain.errors import UsageError
 from edgetrain.inputs.tables import text_rows
 from edgetrain.models.runtime import row_batches
 from edgetrain.models.runtime.frozen_model import FrozenModel
 from edgetrain.sdk.models.answering import predict_in_batches
+from edgetrain.sdk.runs.shown_rounds import is_round_shown
 from edgetrain.sdk.simulation import joined_sums, kept_files
 from edgetrain.sdk.simulation.baselines import measuring, rows
 from tests.helpers.advice import read_next

@@ -15,7 +15,8 @@ from edgetrain.errors import UsageError
 from edgetrain.federated.learners.base import Batch, Step
 from edgetrain.federated.learners.registry import add_learner, create_learner
 from edgetrain.models.runtime.learners import tabulate_coefficients
-from edgetrain.sdk.models.coefficients import CoefficientTable, format_csv
+from edgetrain.sdk.models.coefficient_files import format_csv
+from edgetrain.sdk.models.coefficients import CoefficientTable
 from edgetrain.server.reports.coefficients import build_section, choose_axis
 from edgetrain.tables import Category, Columns, Number
 from tests.helpers.boosting import make_spec

@@ -18,7 +18,7 @@ from edgetrain.inputs.tables.tokens import Tokenizer
 from edgetrain.models.inference.answer_parts import AnswerPart, list_answer_parts
 from edgetrain.models.inference.interfaces import add_served_columns
 from edgetrain.models.runtime.frozen_model import FrozenModel
-from edgetrain.sdk.models.coefficients import format_csv, tabulate_folder
+from edgetrain.sdk.models.coefficient_files import format_csv, tabulate_folder
 from edgetrain.sdk.models.model_source import ClientModel
 from edgetrain.sdk.models.saved_files import list_staying_files
 from edgetrain.sdk.models.staged_models import StagedModel

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.common.text.figures import format_metric
+from edgetrain.common.text.metric_words import format_metric
 from edgetrain.contracts import RunRecord, TaskSpec
 from edgetrain.contracts.baselines import Advice, Baseline, Baselines
 from edgetrain.contracts.learners import NETWORK, Trees
