@@ -8,13 +8,13 @@ from typing import Final
 
 from edgetrain.cli.cloud import deploy_application
 from edgetrain.cli.demos.federation import fresh_cloud
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.outputs import read_outputs
 from edgetrain.common.reporter import SILENT
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.outputs import read_outputs
+from edgetrain.operating.users.accounts import add_machine
+from edgetrain.operating.users.sign_in import connect_sign_in
+from edgetrain.operating.users.tokens import fetch_token
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.users.accounts import add_machine
-from edgetrain.sdk.users.sign_in import connect_sign_in
-from edgetrain.sdk.users.tokens import fetch_token
 
 STACKS: Final = ("EdgetrainEdge",)
 MACHINE: Final = "benchmark"

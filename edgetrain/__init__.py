@@ -13,13 +13,14 @@ from edgetrain.common.usage_reports import disable_usage_reports
 # `_SUBMODULES`, by which `__getattr__` imports it at run time.
 if TYPE_CHECKING:
     from edgetrain import contracts, datasets, errors, inputs, tables
+    from edgetrain.arguments.partitions import partition
     from edgetrain.contracts import ClientSettings, TensorSpec
     from edgetrain.contracts.learners import Linear, Regression, Trees
     from edgetrain.datasets.options import DataOptions
     from edgetrain.datasets.sources import ClientPart, ClientSource
     from edgetrain.models.runtime.trainers.flower import from_flower
+    from edgetrain.predicting.predictions import Predictions
     from edgetrain.sdk.connecting import connect, down, up
-    from edgetrain.sdk.data.partitions import partition
     from edgetrain.sdk.deployment import Deployment
     from edgetrain.sdk.detection.public import LocalDetector, draw, generate_scene
     from edgetrain.sdk.device.confirming import confirm_device, forget_device_training
@@ -29,7 +30,6 @@ if TYPE_CHECKING:
     from edgetrain.sdk.models.encoding import encode, encode_columns
     from edgetrain.sdk.models.evaluating import evaluate
     from edgetrain.sdk.models.predicting import predict
-    from edgetrain.sdk.models.predictions import Predictions
     from edgetrain.sdk.runs.public import Run, Training
     from edgetrain.sdk.runs.results import Result
     from edgetrain.sdk.simulation.simulate import simulate
@@ -104,7 +104,7 @@ __all__ = [
 #: stays cheap.
 _MODULES: Final = {
     "simulate": "sdk.simulation.simulate",
-    "partition": "sdk.data.partitions",
+    "partition": "arguments.partitions",
     "predict": "sdk.models.predicting",
     "encode": "sdk.models.encoding",
     "encode_columns": "sdk.models.encoding",
@@ -112,7 +112,7 @@ _MODULES: Final = {
     "export": "sdk.models.converting",
     "read_coefficients": "sdk.models.coefficients",
     "CoefficientTable": "sdk.models.coefficients",
-    "Predictions": "sdk.models.predictions",
+    "Predictions": "predicting.predictions",
     "connect": "sdk.connecting",
     "up": "sdk.connecting",
     "down": "sdk.connecting",

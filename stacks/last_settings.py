@@ -33,7 +33,7 @@ def keep_last_settings(node: Node, prefix: str) -> list[str]:
     # These are imported late, because Edgetrain's commands pass all settings, and need no boto3 here.
     from botocore.exceptions import BotoCoreError, ClientError
 
-    from edgetrain.sdk.cloud.deployed_settings import PROTECTIVE, choose_kept, format_settings
+    from edgetrain.cloud.deployed_settings import PROTECTIVE, choose_kept, format_settings
 
     given = read_project_context() | node.get_all_context()  # a null in cdk.json does not reach the context
     try:
@@ -60,9 +60,9 @@ def _read_last_settings(prefix: str) -> dict[str, str]:
         UsageError: it has no credentials, or others than the environment.
         BotoCoreError, ClientError: AWS does not answer, or refuses.
     """
-    from edgetrain.sdk.cloud.clouds import endpoint_of_environment
-    from edgetrain.sdk.cloud.connection import Connection
-    from edgetrain.sdk.cloud.deployed_settings import read_settings
+    from edgetrain.cloud.clouds import endpoint_of_environment
+    from edgetrain.cloud.connection import Connection
+    from edgetrain.cloud.deployed_settings import read_settings
 
     account = os.environ.get(ACCOUNT_VARIABLE)
     if not account or CLI_VARIABLE not in os.environ:

@@ -10,7 +10,7 @@ from typing import Final
 
 from benchmarks.scale import fleet_price
 from edgetrain.common.quiet import quiet
-from edgetrain.sdk import schemas
+from edgetrain.documents import schemas
 from edgetrain.server.api import openapi
 from notebooks.strip import strip_all
 from tests.helpers.templates import snapshots

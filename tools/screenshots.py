@@ -27,14 +27,14 @@ from edgetrain.cli.demos.learn_page import LearnPage
 from edgetrain.cli.demos.see import COCO_SCENE, DESKTOP
 from edgetrain.cli.demos.see_page import SeePage, signed_in
 from edgetrain.cli.steps import Steps
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.federation import Federation, connect
 from edgetrain.contracts.scopes import OPERATORS
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.federation import Federation, connect
-from edgetrain.sdk.cloud.setup import set_up
-from edgetrain.sdk.data.importing import import_task
-from edgetrain.sdk.runs.following import RunWatcher, follow_run, why_it_failed
-from edgetrain.sdk.users.accounts import invite
-from edgetrain.sdk.users.sign_in import connect_sign_in
+from edgetrain.importing.imports import import_task
+from edgetrain.operating.setup.finishing import set_up
+from edgetrain.operating.users.accounts import invite
+from edgetrain.operating.users.sign_in import connect_sign_in
+from edgetrain.runs.following import RunWatcher, follow_run, why_it_failed
 from edgetrain.server.state.starting import start_or_resume
 from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task

@@ -33,8 +33,8 @@ from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.federated.learners.base import Batch, Model, Step
 from edgetrain.federated.learners.trees.features import encode_features
 from edgetrain.federated.learners.trees.learner import TreesLearner
+from edgetrain.importing.tasks.proposals import open_or_generate_task
 from edgetrain.models.runtime.native.trees import NativeKernels
-from edgetrain.sdk.tasks.proposals import open_or_generate_task
 from edgetrain.tasks.compiler.specs import task_spec
 
 #: The tables that are shown round by round.

@@ -16,8 +16,8 @@ from typing import Any, Final
 from edgetrain.cli.cloud import deploy_application
 from edgetrain.cli.demos.federation import fresh_cloud
 from edgetrain.cli.display.plot import CENTRAL, FEDERATED, METADATA, SETTINGS
-from edgetrain.sdk.documents import TrainingDocument
-from edgetrain.sdk.runs.documents import RunDocument
+from edgetrain.documents.general import TrainingDocument
+from edgetrain.documents.runs import RunDocument
 
 TASK: Final = "detection"
 STACKS: Final = ("EdgetrainFederated", "EdgetrainCentral")

@@ -24,8 +24,8 @@ from benchmarks.papers.trials import data_folder
 from benchmarks.tables import add_write_option, show
 from edgetrain.cli.cloud import deploy_application
 from edgetrain.cli.demos.federation import fresh_cloud
+from edgetrain.documents.runs import RunDocument
 from edgetrain.errors import DatasetUnavailable
-from edgetrain.sdk.runs.documents import RunDocument
 
 STACKS: Final = ("EdgetrainFederated",)
 

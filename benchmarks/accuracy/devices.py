@@ -14,7 +14,7 @@ import edgetrain
 from edgetrain.cli.display.scores import listed
 from edgetrain.common.reporter import Notes
 from edgetrain.datasets.boxes.images import AnnotatedImage, ImageCollection
-from edgetrain.sdk.runs.documents import RoundDocument
+from edgetrain.documents.runs import RoundDocument
 
 TASK: Final = "detection"
 EDGETRAIN: Final = (sys.executable, "-m", "edgetrain.cli")

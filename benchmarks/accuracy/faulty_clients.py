@@ -10,17 +10,17 @@ from typing import Any, Final, cast
 import numpy as np
 
 from edgetrain import keys
+from edgetrain.cloud.federation import Federation
 from edgetrain.common.array_types import Float32
 from edgetrain.common.pieces import Body
 from edgetrain.contracts import ClientBatch, DataIndex, SelectedCohort, TrainClientRequest
 from edgetrain.federated.weights import decode, encode
+from edgetrain.importing.task_data import store_index, store_part
 from edgetrain.limits import DEFAULT_MAX_ABS_DELTA
-from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.sdk.data.task_data import store_index, store_part
-from edgetrain.sdk.simulation.clients import PATIENCE_SECONDS, PROGRAMS, SharedStores
 from edgetrain.server.rounds.run_loop import CohortTrainer
 from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.rounds.train_client import train_client
+from edgetrain.simulation.clients import PATIENCE_SECONDS, PROGRAMS, SharedStores
 from edgetrain.storage.base import Written
 
 #: Factor of scaled updates. They point away from what the client has learned.

@@ -24,11 +24,11 @@ from edgetrain.models.runtime.alone import train_alone
 from edgetrain.models.runtime.own_data import as_array
 from edgetrain.models.runtime.stored_examples import join_examples
 from edgetrain.models.runtime.training_program import TrainingProgram
-from edgetrain.sdk.simulation.baselines.training import SideRuns
-from edgetrain.sdk.simulation.clients import PROGRAMS, folder_stores
 from edgetrain.server.rounds.start_run import locate_first_weights
 from edgetrain.server.state.memory_state_table import MemoryStateTable
 from edgetrain.server.state.run_history import read_run_record
+from edgetrain.simulation.baselines.training import SideRuns
+from edgetrain.simulation.clients import PROGRAMS, folder_stores
 
 #: The share of each client's examples that no model trains on. A third of them chooses, like the default test set.
 UNTRAINED: Final = 0.3

@@ -24,7 +24,7 @@ from benchmarks.tables import add_write_option, markdown, show
 from edgetrain import keys
 from edgetrain.inputs.images.decoding import read_image
 from edgetrain.models.runtime.detector import Detector
-from edgetrain.sdk.models.converted_detr import detr_files
+from edgetrain.operating.setup.converted_detr import detr_files
 from edgetrain.tasks.builtin.objects import pretrained_files
 
 #: AP counts doubtful detections, too.

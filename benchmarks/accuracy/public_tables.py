@@ -29,7 +29,7 @@ from edgetrain.datasets.from_options import choose_hold_out, open_named_tables
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.owners import client_ids, divide_rows
 from edgetrain.datasets.tables.rows import TableSource
-from edgetrain.sdk.tasks.proposals import open_or_generate_task
+from edgetrain.importing.tasks.proposals import open_or_generate_task
 
 CLIENTS: Final = 10
 #: A larger test set, so that it has some rows of the rare classes.

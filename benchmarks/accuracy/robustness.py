@@ -35,6 +35,7 @@ from benchmarks.accuracy.robustness_report import EVEN, NO_FAULT, Cost, Played, 
 from benchmarks.accuracy.strategies import Bytes
 from benchmarks.tables import add_write_option, show
 from edgetrain import keys, limits
+from edgetrain.cloud.federation import Federation
 from edgetrain.common.quiet import quiet
 from edgetrain.contracts import DataIndex, EvaluatedRound, RoundRequest, StartRunRequest, StrategySettings, TensorSpec
 from edgetrain.errors import QuorumNotReached
@@ -43,16 +44,15 @@ from edgetrain.federated.sums import number_format
 from edgetrain.federated.sums.aggregation import Update, UpdateRules, sum_updates
 from edgetrain.federated.sums.combining import combine_updates
 from edgetrain.federated.weights import encode
-from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.sdk.data.importing import import_task
-from edgetrain.sdk.data.task_data import make_current
-from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores
-from edgetrain.sdk.simulation.federation import wrap_as_federation
+from edgetrain.importing.imports import import_task
+from edgetrain.importing.task_data import make_current
 from edgetrain.server.rounds.run_loop import execute_round
 from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.rounds.start_run import start_run
 from edgetrain.server.state.current_task import read_index
 from edgetrain.server.state.memory_state_table import MemoryStateTable
+from edgetrain.simulation.clients import PROGRAMS, SharedStores, folder_stores
+from edgetrain.simulation.federation import wrap_as_federation
 from edgetrain.storage.base import read_record
 from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task

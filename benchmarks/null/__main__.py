@@ -14,7 +14,7 @@ from unittest.mock import patch
 
 from benchmarks.null.kinds import KINDS, Figure, Kind
 from benchmarks.tables import Table, add_write_option, say
-from edgetrain.sdk.simulation.processes import Processes
+from edgetrain.simulation.processes import Processes
 
 
 def measure(kind: Kind, seed: int, **options: str) -> Figure:

@@ -18,9 +18,9 @@ import edgetrain
 from benchmarks.papers.cells import DEVIATION, over_seeds
 from benchmarks.papers.trials import Store, Trial, data_folder
 from benchmarks.tables import markdown
+from edgetrain.arguments.given import gather_arguments
+from edgetrain.arguments.opening import task_and_data
 from edgetrain.common.reporter import SILENT
-from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.arguments.opening import task_and_data
 
 SEEDS: Final = (1, 2, 3)
 LAST: Final = 5

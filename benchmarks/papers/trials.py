@@ -14,8 +14,8 @@ from typing import Any, Final
 
 import edgetrain
 from edgetrain.datasets.public.catalogue import VARIABLE
+from edgetrain.documents.runs import RoundDocument
 from edgetrain.errors import DatasetUnavailable
-from edgetrain.sdk.runs.documents import RoundDocument
 
 #: The task files of the papers' networks.
 TASKS: Final = Path(__file__).parent / "tasks"

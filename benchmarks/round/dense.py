@@ -28,7 +28,7 @@ import edgetrain
 from benchmarks.round.reports import DROPPED
 from benchmarks.tables import Table, add_write_option
 from edgetrain.common.array_types import Float32
-from edgetrain.sdk.runs.documents import RoundDocument
+from edgetrain.documents.runs import RoundDocument
 
 Examples = tuple[Float32, npt.NDArray[Any]]
 

@@ -17,7 +17,7 @@ from typing import Any, Final
 from benchmarks.round.federation import init_seconds, play, reference_cloud, task_of
 from benchmarks.round.reference_work import HOME, cohorts_of, digest_of, options
 from benchmarks.round.reports import report, show
-from edgetrain.sdk.cloud.logs import log_groups
+from edgetrain.cloud.logs import log_groups
 
 PACKAGES: Final = ("edgetrain", "ai-edge-litert", "numpy")
 

@@ -30,15 +30,15 @@ from benchmarks.round.reference_work import (
     weights_of,
 )
 from edgetrain.cli.cloud import deploy_application, start_cloud, stop_cloud
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.federation import Federation, connect
 from edgetrain.contracts import ClientSettings, TensorSpec
 from edgetrain.datasets.owners import format_client_id
 from edgetrain.datasets.sources import ClientPart, ClientSource
 from edgetrain.deployment.assembly import source_hash
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.federation import Federation, connect
-from edgetrain.sdk.data.client_data import import_clients
-from edgetrain.sdk.runs.records import failure, read_run
-from edgetrain.sdk.tasks.programs import upload_program
+from edgetrain.importing.client_data import import_clients
+from edgetrain.importing.tasks.programs import upload_program
+from edgetrain.runs.records import failure, read_run
 from edgetrain.server.state.starting import StartedRun, start_or_resume
 from edgetrain.tasks.base import Examples, Task
 

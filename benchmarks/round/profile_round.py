@@ -25,10 +25,10 @@ from benchmarks.round.reference_work import cohorts_of, options
 from benchmarks.round.reports import DROPPED
 from benchmarks.tables import Table, add_write_option
 from edgetrain import keys
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.federation import Federation
+from edgetrain.cloud.logs import log_groups
 from edgetrain.contracts import ClientBatch, SealedRound
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.sdk.cloud.logs import log_groups
 from edgetrain.storage.base import read_record
 
 #: State of the state machine -> the state whose function does its work; the others have a function with their own name.

@@ -39,15 +39,15 @@ from edgetrain.clients.device.http import UrllibHttp
 from edgetrain.clients.device.identity import device_key
 from edgetrain.clients.device.running import Pauses
 from edgetrain.clients.device.training import RETRY_SECONDS
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.federation import Federation, connect
+from edgetrain.cloud.outputs import read_outputs
+from edgetrain.cloud.publisher import connect_publisher
 from edgetrain.contracts import Availability, RunRow, SealedRound, TensorSpec, Ticket, UpdateOffer
 from edgetrain.errors import ApiUnavailable
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.assignment import make_assignment
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.federation import Federation, connect
-from edgetrain.sdk.cloud.outputs import read_outputs
-from edgetrain.sdk.data.importing import import_task
-from edgetrain.sdk.fleet.publisher import connect_publisher
+from edgetrain.importing.imports import import_task
 from edgetrain.server.rounds.verification.verify_run import verify_run
 from edgetrain.server.state.fleet.enrolling import enrol
 from edgetrain.server.state.starting import start_or_resume

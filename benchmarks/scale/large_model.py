@@ -25,12 +25,12 @@ import numpy as np
 from benchmarks.round.federation import deployed_cloud, reports, wait_for
 from benchmarks.tables import Table, add_write_option
 from edgetrain import limits
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.federation import connect
+from edgetrain.cloud.logs import log_groups
 from edgetrain.contracts import ClientSettings, TensorSpec
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.federation import connect
-from edgetrain.sdk.cloud.logs import log_groups
-from edgetrain.sdk.data.task_data import import_data
-from edgetrain.sdk.tasks.programs import upload_program
+from edgetrain.importing.task_data import import_data
+from edgetrain.importing.tasks.programs import upload_program
 from edgetrain.server.state.starting import start_or_resume
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.tasks.compiler.building import build_program

@@ -26,8 +26,8 @@ from benchmarks.scale.breaking_link import BreakingLink
 from benchmarks.scale.large_model import MEMORY
 from benchmarks.tables import Table, add_write_option
 from edgetrain.cli.demos.sites import PLACES
-from edgetrain.sdk.cloud.accounts import start_account
-from edgetrain.sdk.cloud.connection import Connection
+from edgetrain.cloud.accounts import start_account
+from edgetrain.cloud.connection import Connection
 
 SITES: Final = tuple(PLACES)[:2]
 STEP: Final = 2**-10

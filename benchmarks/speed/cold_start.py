@@ -19,8 +19,8 @@ import urllib3
 
 from benchmarks.deployed import deployed_cloud
 from edgetrain.cli.demos.photographs import read_sample
+from edgetrain.cloud.connection import Connection
 from edgetrain.common.reporter import SILENT
-from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.deployment import Deployment
 from training_jobs.serve import settings
 from training_jobs.serve.reading import ATTRIBUTES_HEADER

@@ -15,8 +15,8 @@ from typing import Any, Final
 
 from edgetrain.cli.cloud import deploy_application
 from edgetrain.cli.demos.federation import fresh_cloud
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.federation import Federation, connect
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.federation import Federation, connect
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports.costs import bytes_out_of_clients, cost_of
 from edgetrain.server.reports.planning import durations

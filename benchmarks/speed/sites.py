@@ -23,7 +23,7 @@ import numpy as np
 import edgetrain
 from benchmarks.round.reports import DROPPED, show
 from edgetrain.cli.demos.sites import PLACES
-from edgetrain.sdk.cloud.accounts import start_account
+from edgetrain.cloud.accounts import start_account
 
 TEST_SHARE: Final = 0.2
 

@@ -21,14 +21,14 @@ import pandas as pd
 from benchmarks.null import tasks
 from benchmarks.null.writers import CLASSES, draw_scene
 from benchmarks.tables import Table, add_write_option, say
+from edgetrain.arguments.given import gather_arguments
+from edgetrain.arguments.opening import task_and_data
 from edgetrain.common.reporter import Notes
+from edgetrain.importing.imports import import_task
 from edgetrain.inputs.tables.parsed_files import keep_parsed_files
-from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.arguments.opening import task_and_data
-from edgetrain.sdk.data.importing import import_task
-from edgetrain.sdk.simulation.clients import folder_stores
-from edgetrain.sdk.simulation.federation import wrap_as_federation
 from edgetrain.server.state.memory_state_table import MemoryStateTable
+from edgetrain.simulation.clients import folder_stores
+from edgetrain.simulation.federation import wrap_as_federation
 
 CLIENTS: Final = 10
 COLUMNS: Final = 12

@@ -74,9 +74,9 @@ def main(folder: Path) -> int:
 
 def _add_detector(endpoint: str) -> int:
     """Serve the detector in the cloud at `endpoint`, and return the exit code."""
-    from edgetrain.sdk.cloud.connection import Connection
-    from edgetrain.sdk.cloud.federation import connect
-    from edgetrain.sdk.models.first_detectors import serve_coco
+    from edgetrain.cloud.connection import Connection
+    from edgetrain.cloud.federation import connect
+    from edgetrain.operating.setup.first_detectors import serve_coco
 
     connection = Connection.embedded(endpoint)
     outcome = serve_coco(connection, connect(connection), _log)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from edgetrain.cli import console
 from edgetrain.cli.interrupts import uninterrupted
 from edgetrain.cli.options import CloudName
-from edgetrain.sdk.cloud.clouds import deploy_embedded, find_connection
+from edgetrain.cloud.clouds import deploy_embedded, find_connection
 
 if TYPE_CHECKING:
     from edgetrain.deployment.process import RunningCloud
@@ -45,8 +45,8 @@ def start_cloud(folder: Path, port: int | None = None, lambda_concurrency: int |
         CloudAlreadyRunning: a cloud uses this directory; it keeps running.
         PortInUse: another program uses the port.
     """
+    from edgetrain.cloud.ports import start_on_port
     from edgetrain.deployment import process
-    from edgetrain.sdk.cloud.ports import start_on_port
 
     start = partial(process.start, folder, lambda_concurrency=lambda_concurrency, note=console.note)
     return start_on_port(start, folder, port, console.note)

@@ -163,7 +163,7 @@ def choose_terms(task: str, data: str | None, allowed: TrainingOptions, option: 
         takes_arrays=not any(code.may_read for code in codes),
     )
     if allowed.policy is not None:
-        from edgetrain.sdk.sites.device_policy import terms_of_policy
+        from edgetrain.owners.site.device_policy import terms_of_policy
 
         if allowed.mask_keeper is not None or allowed.max_epsilon is not None or codes:
             raise UsageError(

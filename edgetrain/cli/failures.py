@@ -91,7 +91,7 @@ def _explain_credentials(error: BaseException) -> str | None:
     """Return the cause and the remedy if the user's AWS settings give no working credentials, or no region."""
     if not type(error).__module__.startswith("botocore"):
         return None
-    from edgetrain.sdk.cloud.credentials import explain_credentials
+    from edgetrain.cloud.credentials import explain_credentials
 
     problem = explain_credentials(error)
     return None if problem is None else f"{problem.cause}: {problem.remedy}"

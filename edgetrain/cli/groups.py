@@ -19,15 +19,15 @@ from typing import Any, Final, Self
 import typer
 from typer.core import TyperCommand, TyperGroup
 
+from edgetrain.arguments.addresses import takes_address, with_copies
 from edgetrain.cli import advice, console
 from edgetrain.cli.cloud import deployment
 from edgetrain.cli.layout import layout_of, print_parameters
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, Stack
 from edgetrain.cli.typed_options import list_typed, refuse_replaced, restore_addresses
+from edgetrain.cloud.s3_copies import S3Copies
 from edgetrain.common.options import list_types
 from edgetrain.common.text.paths import from_home
-from edgetrain.sdk.arguments.addresses import takes_address, with_copies
-from edgetrain.sdk.data.s3_copies import S3Copies
 
 CONTEXT = {"help_option_names": ["-h", "--help"]}
 

@@ -112,7 +112,7 @@ def with_run_options(*names: str) -> Callable[[Command], Command]:
 
 def read_input(file: Path | None) -> dict[str, Any]:
     """Return the JSON document in the file of `--input`, or an empty one if that option is not given."""
-    from edgetrain.sdk.runs.inputs import read_json_object
+    from edgetrain.runs.inputs import read_json_object
 
     return {} if file is None else read_json_object(file)
 

@@ -15,10 +15,10 @@ from typing import Annotated
 
 import typer
 
+from edgetrain.cloud.clouds import CLOUD_VARIABLE, DATA_DIR_VARIABLE
 from edgetrain.common.text.paths import from_home
 from edgetrain.deployment.naming import COCO_VARIABLE, STACK_VARIABLE
 from edgetrain.errors import CloudNotRunning, ModelNotFound, NotDeployed, TaskNotFound, UsageError
-from edgetrain.sdk.cloud.clouds import CLOUD_VARIABLE, DATA_DIR_VARIABLE
 
 
 class CloudName(StrEnum):

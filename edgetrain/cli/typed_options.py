@@ -5,10 +5,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from edgetrain.arguments.addresses import takes_address
 from edgetrain.common.options import flag
 from edgetrain.common.text.addresses import find_scheme
 from edgetrain.errors import UsageError
-from edgetrain.sdk.arguments.addresses import takes_address
 
 #: A parameter's name -> its values in the order of the line: texts as they were typed, and True or False for flags.
 type Typed = Mapping[str, Sequence[Any]]

@@ -3,7 +3,7 @@
 For a Python program, messages name keywords such as `test_share=` (`text/option_words.py`). Commands call the Python
 API, too, so the API has to know when to name options such as `--test-share`.
 
-`cli/application.py` runs each command within `enter_command`, and `sdk/wording/boundary.py` asks `is_command_running`.
+`cli/application.py` runs each command within `enter_command`, and `arguments/calls.py` asks `is_command_running`.
 """
 
 from collections.abc import Iterator

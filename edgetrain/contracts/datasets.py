@@ -85,7 +85,7 @@ class Encoding(Contract):
 
     A program that trains on them must have the same labels, in this order, and the same shapes.
 
-    `version` is that of the readers (`edgetrain.sdk.data.encoding`). `kind` is set if several labels or numbers are
+    `version` is that of the readers (`edgetrain.importing.encoding`). `kind` is set if several labels or numbers are
     learned, and `weighted` if training examples have weights. `columns` is the checksum of a task's encoding of table
     columns, and `input_settings` are those of its `input_kind`, if that has any.
     """

@@ -4,7 +4,7 @@ A record may have a test image with its boxes, or the worst rows. These must not
 in a manifest that every device downloads (docs/adr/0069-single-examples.md).
 
 A *record* is any `Contract`, the project's frozen pydantic model. The server calls `drop_examples` before it shows a
-record to more readers, and `sdk/data/erasure/` calls it to remove examples from stored records.
+record to more readers, and `operating/erasure/` calls it to remove examples from stored records.
 """
 
 from typing import Any, Final

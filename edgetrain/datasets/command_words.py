@@ -2,7 +2,7 @@
 
 *Data options* say where a user's data are and how to read them, such as `--csv` or `--test-share`. `OptionFields` has
 one attribute for each, with its name in Python. `datasets/options.py` stores the words with an import, for its report.
-`cli/commands/tasks.py` and `sdk/tasks/growth_advice.py` put them into the commands that they suggest.
+`cli/commands/tasks.py` and `importing/tasks/growth_advice.py` put them into the commands that they suggest.
 
 The words are not quoted for a shell.
 """

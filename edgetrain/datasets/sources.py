@@ -4,7 +4,7 @@ A source yields *parts*: one client's training, validation or test examples. It 
 import need not hold all clients in memory. Before an import calls `read_parts`, it calls `fit`, and sets what is known
 of the task's earlier data (the `earlier_` attributes). The notes are complete only after all parts were read.
 
-`sdk/data/client_data.py` stores a source's parts as a data set. Sites and devices read their own files with the same
+`importing/client_data.py` stores a source's parts as a data set. Sites and devices read their own files with the same
 sources, as one client (`one_client.py`), and are then called the *owner*.
 
 - An example's *side* is whether it trains or tests. It keeps its side in later imports (ADR 61). If the task's input

@@ -1,6 +1,6 @@
 """Deploy the application to an embedded cloud, as `cdk deploy` does to AWS.
 
-`edgetrain up` (`sdk/cloud/clouds.py`) calls `assembly`, which synthesises the application into a *cloud assembly*: the
+`edgetrain up` (`cloud/clouds.py`) calls `assembly`, which synthesises the application into a *cloud assembly*: the
 CDK's folder of templates and assets. It passes that folder to `deploy`. The work is done by `localcloud`, which knows
 nothing of Edgetrain, so this module turns its errors into Edgetrain's.
 """

@@ -1,7 +1,7 @@
 """The web app's security headers, which CloudFront or `edgetrain web serve` adds to every response.
 
 Both take the headers from here, so that the page has the same rules with and without CloudFront. The callers are
-`stacks/constructs/web_site.py` and `edgetrain/sdk/cloud/local_site.py`.
+`stacks/constructs/web_site.py` and `edgetrain/operating/setup/local_site.py`.
 """
 
 from typing import Final

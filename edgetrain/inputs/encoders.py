@@ -5,7 +5,7 @@ or a list of images. `encode` then converts it exactly as training did, and yiel
 arrays, and a subclass adds its own kind of input. All methods raise `InputInvalid` for bad input.
 
 The subclasses are in `images/encode.py`, `tables/encode.py` and, for logs and sound, `models/inference/recordings.py`.
-`open_encoder` chooses one for a model. `models/inference/reading.py` and `sdk/models/inputs.py` read arrays and JSON
+`open_encoder` chooses one for a model. `models/inference/reading.py` and `predicting/inputs.py` read arrays and JSON
 themselves, and call the encoder's methods for everything else. An argument whose name begins with `_` is used only by
 subclasses.
 

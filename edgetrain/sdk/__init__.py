@@ -1,1 +1,1 @@
-"""Client side of a deployment: import data, start and follow runs, download models. Does not depend on a terminal."""
+"""The Python API: the functions and classes that programs call, and the objects that they return."""

@@ -6,19 +6,19 @@ from functools import partial
 from pathlib import Path
 from typing import Literal
 
-from edgetrain.common.reporter import Reporter, choose_reporter
-from edgetrain.deployment.naming import STACK_VARIABLE
-from edgetrain.errors import UsageError
-from edgetrain.sdk.cloud.clouds import (
+from edgetrain.arguments.calls import word_for_python
+from edgetrain.cloud.clouds import (
     CLOUD_VARIABLE,
     choose_data_dir,
     deploy_embedded,
     find_connection,
 )
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.federation import connect as connect_federation
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.federation import connect as connect_federation
+from edgetrain.common.reporter import Reporter, choose_reporter
+from edgetrain.deployment.naming import STACK_VARIABLE
+from edgetrain.errors import UsageError
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.wording.boundary import word_for_python
 
 
 @word_for_python()
@@ -71,13 +71,13 @@ def up(
         stacks: Deploy only these stacks and those that they need, such as `["EdgetrainFederated"]`. Default: all.
         progress: Whether notes and progress bars are shown on standard error.
     """
+    from edgetrain.cloud.keeper_account import keeper_context
+    from edgetrain.cloud.ports import start_on_port
     from edgetrain.deployment import process
     from edgetrain.deployment.restored_copies import warn_if_restored
-    from edgetrain.sdk.cloud.keeper_account import keeper_context
-    from edgetrain.sdk.cloud.ports import start_on_port
-    from edgetrain.sdk.models.first_detectors import serve_small_detector
-    from edgetrain.sdk.models.pretrained import register_first_detector
-    from edgetrain.sdk.schedules.acting import pause_schedules
+    from edgetrain.operating.schedules.acting import pause_schedules
+    from edgetrain.operating.setup.first_detectors import serve_small_detector
+    from edgetrain.operating.setup.pretrained import register_first_detector
 
     folder = choose_data_dir(data_dir)
     reporter = choose_reporter(progress)

@@ -8,6 +8,8 @@ which has the connection to the cloud and the reporter. The base classes find it
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from edgetrain.arguments.calls import word_for_python
+from edgetrain.cloud.session import Session
 from edgetrain.common.reporter import Reporter
 from edgetrain.sdk.cloud.methods import CloudMethods
 from edgetrain.sdk.cloud.web import Web
@@ -19,13 +21,11 @@ from edgetrain.sdk.models.public import Models
 from edgetrain.sdk.privacy.public import Privacy
 from edgetrain.sdk.runs.methods import RunMethods
 from edgetrain.sdk.schedules.public import Schedules
-from edgetrain.sdk.session import Session
 from edgetrain.sdk.sites.public import Sites
 from edgetrain.sdk.users.public import Users
-from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.cloud.connection import Connection
+    from edgetrain.cloud.connection import Connection
 
 
 # Messages are written for the command line. This decorator wraps all public methods, including the inherited ones, so

@@ -54,7 +54,7 @@ def provide_alarm_topic(stack: Stack, settings: AlarmSettings, operator: str | N
             stack, "AlarmMail", topic=topic, protocol=sns.SubscriptionProtocol.EMAIL, endpoint=address
         )
         if settings.alarm_email:
-            # By this, the next deployment tells the setting from the default (`sdk/cloud/deployed_settings.py`).
+            # By this, the next deployment tells the setting from the default (`cloud/deployed_settings.py`).
             cast(sns.CfnSubscription, subscription.node.default_child).add_metadata("alarm_email", address)
     return topic
 

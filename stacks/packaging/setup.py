@@ -25,7 +25,7 @@ from stacks.project import PROJECT
 
 CACHE: Final = PROJECT / "build" / "setup"
 #: The module that the child process runs. Its arguments are the part, the project's folder and the output folder.
-BUILDER: Final = "edgetrain.sdk.cloud.setup_archives"
+BUILDER: Final = "edgetrain.operating.setup.archives"
 
 
 @dataclass(frozen=True)

@@ -21,10 +21,10 @@ from boto3.session import Session
 from edgetrain.cli.doctor.account import Wanted, of_the_account
 from edgetrain.cli.interrupts import signals_interrupt, uninterrupted
 from edgetrain.cli.options import CloudName
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.removal import list_deployed_stacks, remove
 from edgetrain.deployment.naming import PREFIX_VARIABLE
 from edgetrain.errors import EdgetrainError, UsageError
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.removal import list_deployed_stacks, remove
 from edgetrain.server.reports import prices
 from tests.account import page
 from tests.account.estimate import estimate, total

@@ -2,10 +2,10 @@
 
 from botocore.exceptions import ClientError
 
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.removal import GONE, find_leftovers, list_deployed_stacks, list_retained, remove
+from edgetrain.cloud.retained import BUCKET, REMOVERS
 from edgetrain.deployment.naming import SITE_STACK
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.removal import GONE, find_leftovers, list_deployed_stacks, list_retained, remove
-from edgetrain.sdk.cloud.retained import BUCKET, REMOVERS
 from edgetrain.storage.failures import code_of
 from tests.helpers.cloud.session import say
 

@@ -1,12 +1,12 @@
-"""Deploy the stacks of a session with the CDK's command line. `edgetrain.sdk.cloud.removal` deletes them."""
+"""Deploy the stacks of a session with the CDK's command line. `edgetrain.cloud.removal` deletes them."""
 
 import subprocess
 from collections.abc import Mapping
 
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.outputs import MAIN_STACK
 from edgetrain.common.application.node import node_environment
 from edgetrain.deployment.naming import PREFIX_VARIABLE
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.outputs import MAIN_STACK
 from tests.helpers.project import ROOT
 
 #: The stack of the comparison on arm64. Its dependencies are deployed with it.

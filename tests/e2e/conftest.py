@@ -16,11 +16,11 @@ from edgetrain import keys
 from edgetrain.cli.browser import browser
 from edgetrain.cli.demos.photographs import PHOTOGRAPHS, photograph
 from edgetrain.contracts import DataIndex, DatasetPointer
-from edgetrain.sdk.cloud.web_site import publish_site
-from edgetrain.sdk.data.client_tests import hold_out
-from edgetrain.sdk.models.pretrained import register_first_detector
-from edgetrain.sdk.users.accounts import invite
-from edgetrain.sdk.users.sign_in import connect_sign_in
+from edgetrain.importing.client_tests import hold_out
+from edgetrain.operating.setup.pretrained import register_first_detector
+from edgetrain.operating.setup.web_site import publish_site
+from edgetrain.operating.users.accounts import invite
+from edgetrain.operating.users.sign_in import connect_sign_in
 from edgetrain.storage.base import read_record
 from tests.helpers.browser.detectors import serve_other_detector
 from tests.helpers.browser.page import TestedPage, Watch

@@ -3,7 +3,7 @@
 from playwright.sync_api import expect
 
 from edgetrain.cli.demos.see_page import open_tab
-from edgetrain.sdk.feedback.access import connect_feedback
+from edgetrain.operating.feedback import connect_feedback
 from tests.helpers.browser.detectors import serve_other_detector
 from tests.helpers.browser.keyboard import tab_to
 from tests.helpers.browser.page import overlap

@@ -17,9 +17,9 @@ from edgetrain.contracts import TaskSpec, Ticket
 from edgetrain.datasets.arrays.leaf import LeafSource
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.assignment import make_assignment
+from edgetrain.importing.imports import import_task
 from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.models.runtime.updates import make_update
-from edgetrain.sdk.data.importing import import_task
 from edgetrain.tasks.builtin.femnist import Femnist
 from tests.helpers.browser.learn_page import requests_of, start_open
 from tests.helpers.browser.site import PATIENCE_MS, Open

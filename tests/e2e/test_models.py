@@ -10,12 +10,12 @@ from playwright.sync_api import Page, expect
 
 import edgetrain
 from edgetrain import keys
+from edgetrain.cloud.registry import find_model
+from edgetrain.cloud.ticks import invoke_tick
 from edgetrain.contracts.devices import Rollout, StagePlan
 from edgetrain.contracts.drift import ENDPOINT, Counts, CountsPart, Histogram, ReceivedCounts
 from edgetrain.contracts.metrics import CONSTANT_AP50
 from edgetrain.models.evaluation.verdicts import verdict_on
-from edgetrain.sdk.cloud.ticks import invoke_tick
-from edgetrain.sdk.models.registry import find_model
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.server.state.schedules import ScheduleStore

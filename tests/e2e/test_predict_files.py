@@ -10,8 +10,8 @@ from playwright.sync_api import expect
 
 import edgetrain
 from edgetrain import keys, limits
+from edgetrain.cloud.ticks import invoke_tick
 from edgetrain.contracts.versions import VersionAccess
-from edgetrain.sdk.cloud.ticks import invoke_tick
 from tests.helpers.browser.interruptions import at_every_step, cut_network, reload
 from tests.helpers.browser.predict_page import NOW, VERSIONS, list_stored_files, look_at, phone, served, serving
 from tests.helpers.browser.views import axe

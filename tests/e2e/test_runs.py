@@ -4,7 +4,7 @@ import re
 
 from playwright.sync_api import Locator, Route, expect
 
-from edgetrain.sdk.runs.records import stop_run
+from edgetrain.runs.records import stop_run
 from tests.helpers.browser.learn_page import start_open
 from tests.helpers.browser.runs_page import RunsPage, figure
 from tests.helpers.browser.site import Open, Site

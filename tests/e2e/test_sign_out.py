@@ -12,8 +12,8 @@ from playwright.sync_api import Browser, Page, expect
 
 from edgetrain.cli.demos.learn_page import LearnPage
 from edgetrain.cli.demos.see_page import open_tab
-from edgetrain.sdk.users.accounts import invite, reset_password
-from edgetrain.sdk.users.sign_in import connect_sign_in
+from edgetrain.operating.users.accounts import invite, reset_password
+from edgetrain.operating.users.sign_in import connect_sign_in
 from localcloud.nearby.doors import open_doors
 from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.browser.page import TestedPage

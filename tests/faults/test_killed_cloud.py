@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 
 from edgetrain.cli.cloud import deploy_application
+from edgetrain.cloud.connection import Connection
 from edgetrain.deployment import process
 from edgetrain.deployment.process import RunningCloud
-from edgetrain.sdk.cloud.connection import Connection
 from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.cloud.session import say
 from tests.helpers.faults.faults import Fault, Kind, Where

@@ -7,8 +7,8 @@ import pytest
 from edgetrain import limits
 from edgetrain.contracts import STARTED_BY
 from edgetrain.federated import hand_over
-from edgetrain.sdk.runs.following import RunWatcher, follow_run
-from edgetrain.sdk.runs.records import read_run
+from edgetrain.runs.following import RunWatcher, follow_run
+from edgetrain.runs.records import read_run
 from edgetrain.server.state.starting import start_or_resume
 from tests.helpers.faults.cloud import FaultyCloud
 

@@ -1,7 +1,7 @@
 """Read the record of changes of a table in memory."""
 
+from edgetrain.cloud.changes import read_changes
 from edgetrain.contracts.changes import Change
-from edgetrain.sdk.users.changes import read_changes
 from edgetrain.server.state.changes import ChangeStore
 from edgetrain.storage.rows import TableRows
 from tests.helpers.fakes.devices import MemoryTable

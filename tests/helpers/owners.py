@@ -16,7 +16,7 @@ from edgetrain.clients.site.serving import work_once
 from edgetrain.clients.site.worker import Worker
 from edgetrain.contracts import SiteAnswer, SiteTerms, SiteTicket, Ticket, UpdateOffer, program_hash
 from edgetrain.contracts.sites.declarations import Spending
-from edgetrain.sdk.sites.homes import Server
+from edgetrain.owners.site.homes import Server
 from edgetrain.sdk.sites.owner import open_site
 from tests.helpers.devices.machines import Client
 from tests.helpers.fakes.programs import SPEC

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from edgetrain.cloud.deployed_settings import PROTECTIVE, STORAGE, find_settings
 from edgetrain.deployment.targets import aws_target
-from edgetrain.sdk.cloud.deployed_settings import PROTECTIVE, STORAGE, find_settings
 from stacks.settings import KEYS
 from tests.helpers.templates.assemblies import synthesise
 from tests.helpers.templates.reading import Assembly

@@ -11,11 +11,11 @@ import pytest
 
 from edgetrain import limits
 from edgetrain.cli.deploying.plan import make_plan
+from edgetrain.cloud.logs import DESCRIPTION
+from edgetrain.cloud.outputs import LATER_STACKS, MAIN_STACK, parse_recorded_settings
 from edgetrain.common.application.artifacts import DOCKERFILE
 from edgetrain.deployment.targets import aws_target
-from edgetrain.sdk.cloud.logs import DESCRIPTION
-from edgetrain.sdk.cloud.outputs import LATER_STACKS, MAIN_STACK, parse_recorded_settings
-from edgetrain.sdk.doctor import ticks
+from edgetrain.doctor import ticks
 from localcloud.sagemaker.dockerfile import stages
 from stacks.checks import SynthesisedStack, check_assembly, find_problems
 from stacks.settings import KEYS, check_settings

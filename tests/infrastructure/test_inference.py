@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
+from edgetrain.cloud.outputs import parse_endpoints
 from edgetrain.common.application import artifacts
 from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError
-from edgetrain.sdk.cloud.outputs import parse_endpoints
 from edgetrain.tasks.builtin.objects import detector_spec
 from stacks.packaging.serving import FirstModel, ServingArtifacts, build_image_context
 from tests.helpers.fakes.checkouts import write_checkout

@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from edgetrain import limits
+from edgetrain.cloud.deployed_settings import find_settings
 from edgetrain.common.telemetry import COLD_START, KINDS
 from edgetrain.deployment.constructs.least_privilege_function import to_folder_name
 from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError
-from edgetrain.sdk.cloud.deployed_settings import find_settings
 from stacks.project import PROJECT
 from tests.helpers.templates.assemblies import synthesise
 from tests.helpers.templates.functions import CENTRAL_FUNCTIONS, FUNCTIONS, ROUTES

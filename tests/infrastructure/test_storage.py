@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from edgetrain import __version__, keys
+from edgetrain.cloud.outputs import MASK_KEEPER
 from edgetrain.errors import UsageError
 from edgetrain.migrations.deployment.catalogue import FORMAT
-from edgetrain.sdk.cloud.outputs import MASK_KEEPER
 from edgetrain.storage.rows import EXPIRES
 from tests.helpers.templates.reading import FEDERATED, SITE, STORAGE, Assembly, statements, text
 

@@ -29,7 +29,7 @@ PRIVACY_AND_ACCESS = (
     *("*privacy*", "*private_runs*", "*private_steps*", "*dp_sgd*", "*noise*", "*accounting*", "*redaction*"),
     *("*/test_masked_r*", "*/test_protect.py", "*/test_one_extreme_client.py", "*/test_device_policy.py"),
     *(
-        "tests/unit/sdk/test_erasure.py",
+        "tests/unit/operating/test_erasure.py",
         "tests/unit/federated/fleet/test_tokens.py",
         "tests/unit/server/state/test_sessions.py",
     ),

@@ -9,10 +9,10 @@ import pytest
 from PIL import ImageGrab
 
 from edgetrain.cli.demos.photographs import photograph
-from edgetrain.sdk.cloud.web_site import publish_site
-from edgetrain.sdk.models.pretrained import register_first_detector
-from edgetrain.sdk.users.accounts import invite
-from edgetrain.sdk.users.sign_in import connect_sign_in
+from edgetrain.operating.setup.pretrained import register_first_detector
+from edgetrain.operating.setup.web_site import publish_site
+from edgetrain.operating.users.accounts import invite
+from edgetrain.operating.users.sign_in import connect_sign_in
 from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.cloud.player import TASK, Player
 from tests.helpers.cloud.session import Cloud, say

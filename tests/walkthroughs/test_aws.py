@@ -24,15 +24,15 @@ import pytest
 from edgetrain.cli.browser import browser, find_browser
 from edgetrain.cli.demos.photographs import photograph
 from edgetrain.cli.demos.see_page import SeePage, open_tab
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.federation import connect
+from edgetrain.cloud.outputs import LATER_STACKS, STACKS, parse_recorded_settings, read_stacks
 from edgetrain.common.archives import unpack
 from edgetrain.common.reporter import SILENT
 from edgetrain.deployment import process
 from edgetrain.deployment.targets import AWS_PYTHON
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.federation import connect
-from edgetrain.sdk.cloud.outputs import LATER_STACKS, STACKS, parse_recorded_settings, read_stacks
+from edgetrain.runs.records import read_run
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.runs.records import read_run
 from localcloud.cognito.mail import MAIL
 from localcloud.proxies import reached_directly
 from tests.helpers.project import ROOT

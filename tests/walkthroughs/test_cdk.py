@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
+from edgetrain.cloud.outputs import Outputs
+from edgetrain.cloud.removal import APPLICATION
 from edgetrain.deployment import embedded, process
-from edgetrain.sdk.cloud.outputs import Outputs
-from edgetrain.sdk.cloud.removal import APPLICATION
 from localcloud.ecr import REPOSITORY, REPOSITORY_URI
 from localcloud.place import ACCOUNT, REGION
 from localcloud.tests.helpers.empty_cloud import make_client

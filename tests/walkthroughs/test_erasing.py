@@ -7,7 +7,7 @@ from edgetrain import keys
 from edgetrain.deployment import embedded, process
 from edgetrain.deployment.packaging.layers import build_layers
 from edgetrain.deployment.targets import make_target
-from edgetrain.sdk.data.erasure.erase import erase_client
+from edgetrain.operating.erasure.erase import erase_client
 from edgetrain.server.rounds.verification.verify_run import verify_run
 from edgetrain.server.state.deletions import content_of
 from stacks.project import PROJECT

@@ -9,13 +9,13 @@ import pytest
 
 import edgetrain
 from edgetrain import keys
+from edgetrain.cloud.publisher import connect_publisher
+from edgetrain.cloud.registry import find_model
 from edgetrain.deployment import embedded, process
 from edgetrain.deployment.packaging.layers import build_layers
 from edgetrain.deployment.restored_copies import warn_if_restored
 from edgetrain.deployment.targets import make_target
 from edgetrain.errors import DeviceRefused, ModelNotFound, RunNotFound
-from edgetrain.sdk.fleet.publisher import connect_publisher
-from edgetrain.sdk.models.registry import find_model
 from edgetrain.server.state.central.promotions import Promotions
 from edgetrain.server.state.current_task import read_index
 from stacks.project import PROJECT

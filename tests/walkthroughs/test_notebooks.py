@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 
 import edgetrain
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.federation import Federation, connect
+from edgetrain.cloud.outputs import read_outputs
+from edgetrain.cloud.registry import find_model
 from edgetrain.deployment import embedded, process
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.federation import Federation, connect
-from edgetrain.sdk.cloud.outputs import read_outputs
-from edgetrain.sdk.models.registry import find_model
-from edgetrain.sdk.runs.records import list_runs, read_run
+from edgetrain.runs.records import list_runs, read_run
 from stacks.project import PROJECT
 from tests.helpers.templates.app import start_app
 from tests.helpers.walkthroughs.notebook_reader import count_images, outputs, read, run

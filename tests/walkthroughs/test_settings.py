@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from edgetrain.cloud.clouds import deploy_embedded
+from edgetrain.cloud.outputs import read_outputs
 from edgetrain.deployment import process
-from edgetrain.sdk.cloud.clouds import deploy_embedded
-from edgetrain.sdk.cloud.outputs import read_outputs
 from localcloud.place import ACCOUNT, REGION
 from tests.helpers.walkthroughs.deployer import CDK, Deployer
 

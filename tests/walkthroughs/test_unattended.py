@@ -9,8 +9,8 @@ import time
 
 import psutil
 
+from edgetrain.cloud.connection import Connection
 from edgetrain.deployment import process
-from edgetrain.sdk.cloud.connection import Connection
 from tests.helpers.walkthroughs.page_reader import Reader
 
 STAGES = "edgetrain models rollout pumps {} --stages 25,100 --wait 20s --follow"

@@ -24,9 +24,9 @@ from packaging.version import Version
 
 from edgetrain.common.application.sources import read_application
 from edgetrain.deployment.uv import uv_command, uv_environment
+from edgetrain.documents.runs import RunDocument
 from edgetrain.models.runtime.native.build import TARGETS
 from edgetrain.models.runtime.native.library import file_name
-from edgetrain.sdk.runs.documents import RunDocument
 from tests.helpers.project import ROOT
 
 PACKED = "edgetrain/deployment/packed/"

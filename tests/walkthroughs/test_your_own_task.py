@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from edgetrain.sdk.runs.records import read_run
+from edgetrain.runs.records import read_run
 from tests.helpers.cloud.session import Cloud
 from tests.helpers.walkthroughs.page_reader import Reader
 

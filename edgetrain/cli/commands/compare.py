@@ -15,8 +15,8 @@ from edgetrain.errors import Interrupted, UsageError
 from edgetrain.server.validation.run_options import RUN
 
 if TYPE_CHECKING:
+    from edgetrain.documents.comparison import ComparisonDocument
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.runs.comparison_documents import ComparisonDocument
 
 TABLE = "comparison.md"
 DOCUMENT = "comparison.json"
@@ -80,7 +80,7 @@ def compare(
     initial weights on all clients' examples in one place, once with the clients' batch size and once with a larger one.
     """
     from edgetrain.common.whole_folders import check_folder
-    from edgetrain.sdk.runs.comparing import Settings
+    from edgetrain.simulation.comparing import Settings
     from edgetrain.tasks.registry import find_task_file, get_task, read_task_name
 
     Settings(large_batch, warm_up_epochs, instance, central_epochs)  # refuses invalid ones before a run starts

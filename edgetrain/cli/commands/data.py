@@ -15,8 +15,8 @@ from edgetrain.datasets.options import DataOptions
 from edgetrain.tasks.pretrained.table import describe_choices
 
 if TYPE_CHECKING:
+    from edgetrain.documents.general import ImportDocument
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.documents import ImportDocument
 
 group = new_group("Import a task's data, hold out test sets, or erase a client.")
 

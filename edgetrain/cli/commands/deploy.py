@@ -19,15 +19,15 @@ import typer
 from edgetrain.cli import advice, console
 from edgetrain.cli.interrupts import signals_interrupt
 from edgetrain.cli.options import CloudName, CocoOption, OperatorOption
+from edgetrain.cloud.clouds import CLOUD_VARIABLE, endpoint_of_environment, find_connection
 from edgetrain.common.application.places import application_dir
 from edgetrain.common.locks import locked
 from edgetrain.deployment.naming import COCO_VARIABLE, STACK_VARIABLE, prefix_of
 from edgetrain.errors import Interrupted, UsageError
-from edgetrain.sdk.cloud.clouds import CLOUD_VARIABLE, endpoint_of_environment, find_connection
 
 if TYPE_CHECKING:
     from edgetrain.cli.deploying.plan import Plan
-    from edgetrain.sdk.cloud.connection import Connection
+    from edgetrain.cloud.connection import Connection
 
 
 def deploy(
@@ -83,11 +83,11 @@ def deploy(
     from edgetrain.cli.deploying.plan import make_plan, parse_settings
     from edgetrain.cli.deploying.steps import Steps
     from edgetrain.cli.deploying.typed_command import TypedCommand
+    from edgetrain.cloud.deployed_settings import read_settings
+    from edgetrain.cloud.outputs import read_stacks
+    from edgetrain.cloud.releases.upgrades import plan_upgrade
     from edgetrain.migrations.deployment.settings import explain_retired
-    from edgetrain.sdk.cloud.deployed_settings import read_settings
-    from edgetrain.sdk.cloud.outputs import read_stacks
-    from edgetrain.sdk.releases.upgrades import plan_upgrade
-    from edgetrain.sdk.users.accounts import check_name
+    from edgetrain.operating.users.accounts import check_name
     from edgetrain.server.setup.invitation import check_address
 
     # First check all that needs no cloud. Then connect, plan and ask under a lock, and only then run the steps.
@@ -169,7 +169,7 @@ def _find_application() -> Path:
 def _read_project_settings(folder: Path) -> dict[str, str]:
     """Return the settings that the application's folder implies. Raise `UsageError` if they cannot be read."""
     from edgetrain.clients.site.policy_file import POLICY_FILE
-    from edgetrain.sdk.cloud.deployed_settings import read_project_settings
+    from edgetrain.cloud.deployed_settings import read_project_settings
 
     # With a site's policy in the folder, the CDK would deploy that site. As a setting, the plan sees it and refuses.
     site = {"site": POLICY_FILE} if (folder / POLICY_FILE).exists() else {}

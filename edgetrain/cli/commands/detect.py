@@ -97,9 +97,9 @@ def detect(
     Calls the endpoint with your AWS permissions, and does not store the image.
     With a user or a token, it calls the API instead.
     """
+    from edgetrain.cloud.api_client import DetectionApi, http_send
     from edgetrain.contracts.detectors import PRETRAINED_TASK
     from edgetrain.inputs.images.decoding import OwnImage, read_image, read_rgb
-    from edgetrain.sdk.detection.api_client import DetectionApi, http_send
     from edgetrain.sdk.detection.public import read_image_bytes
 
     if out is not None:

@@ -130,7 +130,7 @@ def train(
     """Take part in a federation: train its model on your own examples, which stay on this machine."""
     from edgetrain.clients.device.http import UrllibHttp
     from edgetrain.clients.device.starting import open_training
-    from edgetrain.sdk.data.s3_copies import S3Copies
+    from edgetrain.cloud.s3_copies import S3Copies
 
     if once and every is not None:
         raise UsageError("--once asks for work only once: leave out --every")

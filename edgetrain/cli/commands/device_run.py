@@ -207,11 +207,11 @@ def run(
         open_device,
         open_training,
     )
+    from edgetrain.cloud.s3_copies import S3Copies
     from edgetrain.common.text.addresses import is_in_s3
     from edgetrain.common.text.durations import parse_duration
     from edgetrain.common.text.paths import parse_place
     from edgetrain.inputs.tables.reading import Reading
-    from edgetrain.sdk.data.s3_copies import S3Copies
 
     if delegate is not None and model is None:
         raise UsageError(
@@ -347,7 +347,7 @@ def _choose_sharing(task: str, allowed: TrainingOptions) -> "Sharing":
 
     if allowed.policy is None:
         return Sharing(terms_of_options(task, max_epsilon=allowed.max_epsilon, no_metrics=allowed.no_metrics))
-    from edgetrain.sdk.sites.device_policy import read_device_terms
+    from edgetrain.owners.site.device_policy import read_device_terms
 
     return Sharing(read_device_terms(allowed.policy, task, no_metrics=allowed.no_metrics))
 

@@ -1,7 +1,7 @@
 """`edgetrain doctor`: check this machine, an AWS account or a deployment, and suggest fixes.
 
 Each check yields *findings*: a level (`ok`, `warn` or `fail`), what was found, and a remedy. The checks before a
-deployment are in `edgetrain.cli.doctor`, and those of `--deployed` in `edgetrain.sdk.doctor`. Findings are printed as
+deployment are in `edgetrain.cli.doctor`, and those of `--deployed` in `edgetrain.doctor`. Findings are printed as
 they arrive.
 
 `cli/app.py` registers `doctor`. Its last four parameters have no option here: `cli/groups.py` recognises their names,
@@ -20,12 +20,12 @@ from edgetrain.cli import advice, console
 from edgetrain.cli.failures import FAILED
 from edgetrain.cli.interrupts import signals_interrupt
 from edgetrain.cli.options import CloudName
+from edgetrain.cloud.clouds import find_connection, locate_data_dir
 from edgetrain.errors import UsageError
-from edgetrain.sdk.cloud.clouds import find_connection, locate_data_dir
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.doctor.findings import Finding
-    from edgetrain.sdk.documents import DoctorDocument, DoctorFinding
+    from edgetrain.cloud.findings import Finding
+    from edgetrain.documents.general import DoctorDocument, DoctorFinding
 
 #: Level -> terminal style.
 STYLES = {"ok": "green", "warn": "yellow", "fail": "bold red"}
@@ -157,7 +157,7 @@ def _check_requirements(
         yield from _check_embedded_deployment(locate_data_dir(data_dir))
         return
     from edgetrain.cli.doctor.account import Wanted, of_the_account
-    from edgetrain.sdk.cloud.connection import Connection, region_of_environment
+    from edgetrain.cloud.connection import Connection, region_of_environment
 
     # A deployment to AWS needs Docker to build images, and the functions' version of Python to compile their layers.
     yield machine.docker()
@@ -174,8 +174,8 @@ def _check_embedded_deployment(data_dir: Path) -> "Iterator[Finding]":
     """
     from edgetrain.cli.doctor import operators, releases
     from edgetrain.cli.doctor.account import run_check
+    from edgetrain.cloud.connection import Connection
     from edgetrain.deployment import process
-    from edgetrain.sdk.cloud.connection import Connection
 
     running = process.status(data_dir)
     if running is None:
@@ -198,8 +198,8 @@ def show_finding(finding: "Finding | DoctorFinding") -> None:
 
 def _make_document(target: Target, findings: "list[Finding]") -> "DoctorDocument":
     """Return the findings as the document of `--json`, which is also what `Deployment.doctor` returns."""
-    from edgetrain.sdk.doctor.findings import find_release
-    from edgetrain.sdk.documents import DoctorDocument, DoctorFinding
+    from edgetrain.cloud.findings import find_release
+    from edgetrain.documents.general import DoctorDocument, DoctorFinding
 
     rows = tuple(
         DoctorFinding(level=finding.level, what=finding.what, found=finding.found, do=finding.do)

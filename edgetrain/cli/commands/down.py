@@ -3,13 +3,13 @@
 from pathlib import Path
 
 from edgetrain.cli import console
-from edgetrain.sdk.cloud.clouds import locate_data_dir, no_cloud
+from edgetrain.cloud.clouds import locate_data_dir, no_cloud
 
 
 def down(*, data_dir: Path | None, as_json: bool) -> None:
     """Stop the embedded cloud, with all its accounts."""
     from edgetrain.deployment import process
-    from edgetrain.sdk.documents import StatusDocument
+    from edgetrain.documents.general import StatusDocument
 
     folder = locate_data_dir(data_dir)
     stopped = process.stop(folder)

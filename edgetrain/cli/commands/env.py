@@ -11,8 +11,8 @@ from typing import Annotated
 import typer
 
 from edgetrain.cli import console
+from edgetrain.cloud.clouds import connect_to_embedded, locate_data_dir
 from edgetrain.deployment.targets import TARGET_VARIABLE
-from edgetrain.sdk.cloud.clouds import connect_to_embedded, locate_data_dir
 
 
 def env(
@@ -33,7 +33,7 @@ def env(
     After `eval "$(edgetrain env)"`, AWS clients such as boto3, `aws` and `cdk` use it.
     """
     # Every start of the command line imports this module, so what only this command needs is imported here.
-    from edgetrain.sdk.cloud.accounts import connect_account
+    from edgetrain.cloud.accounts import connect_account
 
     folder = locate_data_dir(data_dir)
     connection = connect_to_embedded(folder) if account is None else connect_account(folder, account)

@@ -1,6 +1,6 @@
 """`edgetrain data erase`: delete one client's examples and updates.
 
-`Deployment.erase` does the work (`edgetrain/sdk/data/erasure/`). This module asks for the confirmation and prints the
+`Deployment.erase` does the work (`edgetrain/operating/erasure/`). This module asks for the confirmation and prints the
 result. `cli/app.py` registers the command. Its parameters `deployment` and `as_json` are filled in from the common
 options, such as `--cloud` and `--json` (`cli/groups.py`).
 """
@@ -16,8 +16,8 @@ from edgetrain.cli.options import TaskOption
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
+    from edgetrain.documents.general import ErasedDocument
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.documents import ErasedDocument
 
 
 def erase(

@@ -58,7 +58,7 @@ def federate(
     Ctrl-C stops following; the run continues. To train a task of your own with the latest changes,
     give its file as --task.
     """
-    from edgetrain.sdk.runs.documents import StartedDocument
+    from edgetrain.documents.runs import StartedDocument
 
     run = deployment.federate(
         task,

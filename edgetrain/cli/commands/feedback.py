@@ -22,8 +22,8 @@ from edgetrain.cli.groups import new_group
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
+    from edgetrain.documents.feedback import FeedbackDocument
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.feedback.documents import FeedbackDocument
 
 group = new_group("Review corrected images: accepted ones are used for the next training.")
 
@@ -58,7 +58,7 @@ def list_(
     as_json: bool,
 ) -> None:
     """List feedback, oldest first."""
-    from edgetrain.sdk.feedback.documents import FeedbackListDocument
+    from edgetrain.documents.feedback import FeedbackListDocument
 
     feedback_list = tuple(deployment.feedback.list(task, status=status.value))
     if as_json:
@@ -85,9 +85,9 @@ def show(
 ) -> None:
     """Show one corrected image: print its boxes, and write the image with the boxes to a file."""
     from edgetrain.common.whole_folders import make_folder
+    from edgetrain.documents.feedback import FeedbackShownDocument
     from edgetrain.inputs.images.decoding import read_image
     from edgetrain.models.detection.drawing import draw
-    from edgetrain.sdk.feedback.documents import FeedbackShownDocument
 
     file = checked_ending(out or Path("feedback", f"{feedback_id}.jpg"))
     shown = deployment.feedback.show(feedback_id, task)
@@ -165,7 +165,7 @@ def _report(decided: "Iterator[FeedbackDocument]", as_json: bool, outcome: str |
     With `as_json`, one document follows the last decision. An error ends the command, and earlier decisions remain.
     `outcome` is printed in place of a row's status.
     """
-    from edgetrain.sdk.feedback.documents import FeedbackListDocument
+    from edgetrain.documents.feedback import FeedbackListDocument
 
     if as_json:
         console.emit(FeedbackListDocument(feedback=tuple(decided)))

@@ -15,8 +15,8 @@ from edgetrain.cli.display.verdicts import note_verdict
 from edgetrain.errors import NotDeployed, UsageError
 
 if TYPE_CHECKING:
+    from edgetrain.documents.models import PretrainedDocument
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.models.documents import PretrainedDocument
 
 
 class Model(StrEnum):

@@ -8,8 +8,8 @@ from edgetrain.cli import console
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
+    from edgetrain.documents.general import LogLine
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.documents import LogLine
 
 DEFAULT_MINUTES = 60
 
@@ -29,7 +29,7 @@ def logs(
     as_json: bool,
 ) -> None:
     """Show the logs of the Lambda functions."""
-    from edgetrain.sdk.documents import LogsDocument
+    from edgetrain.documents.general import LogsDocument
 
     if follow and as_json:
         raise UsageError("--follow and --json cannot be combined: --json prints one complete document")

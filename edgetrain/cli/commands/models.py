@@ -31,8 +31,8 @@ from edgetrain.errors import DataInvalid, UsageError
 
 if TYPE_CHECKING:
     from edgetrain.contracts import Lineage
+    from edgetrain.documents.models import ModelVersion, VerifiedFile
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.models.documents import ModelVersion, VerifiedFile
 
 
 class Format(StrEnum):
@@ -60,7 +60,7 @@ def list_(
 ) -> None:
     """List published versions by task, newest first."""
     from edgetrain.contracts import Lineage
-    from edgetrain.sdk.models.documents import ModelsDocument
+    from edgetrain.documents.models import ModelsDocument
 
     versions = tuple(deployment.models.list(task))
     if as_json:
@@ -268,7 +268,7 @@ def _names_saved_folder(model: str) -> bool:
 
     If a folder has the name of a task and contains a download of that task, the name still means the task.
     """
-    from edgetrain.sdk.models.saved_files import enter_job_folder, read_task_name
+    from edgetrain.exporting.saved_files import enter_job_folder, read_task_name
 
     if not is_model_folder(model):
         return False

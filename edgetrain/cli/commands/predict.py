@@ -26,8 +26,8 @@ from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.models.documents import PredictionsDocument
-    from edgetrain.sdk.models.predictions import Predictions
+    from edgetrain.documents.models import PredictionsDocument
+    from edgetrain.predicting.predictions import Predictions
 
 if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
@@ -77,9 +77,9 @@ def predict(
 
     from edgetrain.common.phases import showing_progress
     from edgetrain.common.whole_files import check_writable, save_file
-    from edgetrain.sdk.models.answering import predict_in_batches
-    from edgetrain.sdk.models.explanation_columns import describe_reference
-    from edgetrain.sdk.models.predictions import join_predictions
+    from edgetrain.predicting.answering import predict_in_batches
+    from edgetrain.predicting.explanation_columns import describe_reference
+    from edgetrain.predicting.predictions import join_predictions
 
     paths = [from_home(path) for path in inputs or ()]
     if table is not None:
@@ -142,7 +142,7 @@ def predict(
 
 def make_document(found: "Predictions") -> "PredictionsDocument":
     """Return what `--json` prints."""
-    from edgetrain.sdk.models.documents import ExplanationDocument, HeadPredictionsDocument, PredictionsDocument
+    from edgetrain.documents.models import ExplanationDocument, HeadPredictionsDocument, PredictionsDocument
 
     objects = None if found.objects is None else [[one.row() for one in row] for row in found.objects]
     heads = {

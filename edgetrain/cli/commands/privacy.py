@@ -20,8 +20,8 @@ from edgetrain.cli.options import TaskArgument
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
+    from edgetrain.documents.privacy import PrivacyDocument, PrivateRun
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.privacy.documents import PrivacyDocument, PrivateRun
 
 group = new_group("Plan, show and limit the privacy loss of private runs (docs/privacy.md).")
 
@@ -50,7 +50,7 @@ def plan(
 ) -> None:
     """Calculate the noise for an epsilon, or the epsilon for a noise multiplier. Needs no cloud."""
     from edgetrain.federated.privacy.planning import plan_privacy
-    from edgetrain.sdk.runs.inputs import compose
+    from edgetrain.runs.inputs import compose
     from edgetrain.server.validation.inputs import parse_input
 
     # A run's input needs a task's name. "planned" is only a placeholder.

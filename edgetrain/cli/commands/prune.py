@@ -16,8 +16,8 @@ from edgetrain.cli import console
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
+    from edgetrain.documents.pruning import PruneDocument
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.pruning.documents import PruneDocument
 
 
 def prune(

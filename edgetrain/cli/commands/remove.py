@@ -13,11 +13,11 @@ import typer
 from edgetrain.cli import console
 from edgetrain.cli.failures import FAILED
 from edgetrain.cli.options import CloudName
+from edgetrain.cloud.clouds import find_connection
 from edgetrain.errors import UsageError
-from edgetrain.sdk.cloud.clouds import find_connection
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.cloud.connection import Connection
+    from edgetrain.cloud.connection import Connection
 
 #: Resource type -> its name in the list that the user confirms.
 WORDS = {
@@ -43,9 +43,9 @@ def remove(
     Lists the resources, also those that deleted stacks have left, and asks for the AWS account id as confirmation.
     """
     # Modules that only this command needs are imported when it runs, so that other commands start without them.
+    from edgetrain.cloud import removal
     from edgetrain.deployment.backups import delete_backups, find_backups
     from edgetrain.deployment.naming import prefix_of
-    from edgetrain.sdk.cloud import removal
 
     connected = find_connection(cloud, data_dir, stack)
     # An environment variable may set a prefix for the stacks' names. By default it is empty.

@@ -48,7 +48,7 @@ def report(
     The file works offline. With several runs, the report compares them.
     """
     from edgetrain.common.whole_files import check_writable, is_stream, save_file
-    from edgetrain.sdk.runs.documents import ReportDocument
+    from edgetrain.documents.runs import ReportDocument
 
     # A path that cannot be written is refused before the work of building the report.
     check_writable(out)

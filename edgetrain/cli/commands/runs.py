@@ -24,8 +24,8 @@ from edgetrain.cli.options import RunArgument
 from edgetrain.errors import RunNotFound, UsageError
 
 if TYPE_CHECKING:
+    from edgetrain.documents.runs import RunDocument
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.runs.documents import RunDocument
 
 group = new_group("List, show, follow, stop and resume runs.")
 
@@ -33,7 +33,7 @@ group = new_group("List, show, follow, stop and resume runs.")
 @group.command("list")
 def list_(*, deployment: "Deployment", as_json: bool) -> None:
     """List all runs, newest first."""
-    from edgetrain.sdk.runs.documents import RunsDocument
+    from edgetrain.documents.runs import RunsDocument
 
     runs = tuple(deployment.runs())
     if as_json:

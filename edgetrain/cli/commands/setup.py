@@ -9,8 +9,8 @@ from edgetrain.cli.options import CocoOption, OperatorOption
 from edgetrain.deployment.naming import LOCAL_SITE
 
 if TYPE_CHECKING:
+    from edgetrain.documents.general import SetupDocument
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.documents import SetupDocument
 
 
 # `edgetrain.cli.groups` supplies `deployment` from options such as `--cloud`, and `as_json` from `--json`. The
@@ -28,7 +28,7 @@ def setup(
     Leaves out what is not deployed. It never replaces your data, versions, passwords or own page, so you can repeat it;
     after an upgrade it publishes the new web app.
     """
-    from edgetrain.sdk.models.first_detectors import CocoOutcome
+    from edgetrain.operating.setup.first_detectors import CocoOutcome
 
     document = deployment.setup(operator, coco=coco)
     if as_json:

@@ -12,7 +12,7 @@ import typer
 from edgetrain.cli import console
 from edgetrain.cli.interrupts import signals_interrupt
 from edgetrain.cli.sharing import shared, until_interrupted
-from edgetrain.sdk.cloud.clouds import find_connection
+from edgetrain.cloud.clouds import find_connection
 
 
 def share(
@@ -29,8 +29,8 @@ def share(
     The certificate is self-signed, so each browser shows a warning once.
     Only the web app, its API, the sign-in and presigned files are accessible.
     """
-    from edgetrain.sdk.cloud.outputs import read_outputs
-    from edgetrain.sdk.cloud.web_site import parse_site
+    from edgetrain.cloud.outputs import read_outputs
+    from edgetrain.operating.setup.web_site import parse_site
 
     cloud = find_connection("local", data_dir, None)
     # The web app's local URL is among the outputs of the deployed stacks.

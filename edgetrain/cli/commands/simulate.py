@@ -129,9 +129,9 @@ def simulate(
 ) -> None:
     """Simulate a federated run on this machine, without a cloud. Gives the same model as a deployed run."""
     with keep_for_good():
-        from edgetrain.sdk.runs.inputs import overridden
-        from edgetrain.sdk.simulation.baselines.advice import FORMAT_COMMAND
+        from edgetrain.runs.inputs import overridden
         from edgetrain.sdk.simulation.simulate import simulate as simulate_run
+        from edgetrain.simulation.baselines.advice import FORMAT_COMMAND
 
     document = read_input(input_file)
     # Advice shows the user's own command with some options changed. The copy still has the field `task`.

@@ -172,7 +172,7 @@ def describe(
     over all sites and without small groups.
     """
     from edgetrain.cli.display.description_table import show_description
-    from edgetrain.sdk.sites.tasks import choose_task_file, require_one_label
+    from edgetrain.operating.sites.tasks import choose_task_file, require_one_label
 
     label = require_one_label(label_column) if label_column else None
     time = None

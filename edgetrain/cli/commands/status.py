@@ -15,15 +15,15 @@ from typing import TYPE_CHECKING
 
 from edgetrain.cli import console
 from edgetrain.cli.options import CloudName
-from edgetrain.sdk.cloud.clouds import endpoint_of_environment, find_connection, locate_data_dir, no_cloud
+from edgetrain.cloud.clouds import endpoint_of_environment, find_connection, locate_data_dir, no_cloud
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.documents import AccountDocument, StatusDocument
+    from edgetrain.documents.general import AccountDocument, StatusDocument
 
 
 def status(*, cloud: CloudName, stack: str | None, data_dir: Path | None, as_json: bool) -> None:
     """Show the cloud that commands use, and its stacks."""
-    from edgetrain.sdk.cloud.outputs import list_later_commands
+    from edgetrain.cloud.outputs import list_later_commands
 
     document = look(cloud, data_dir, stack)
     # Central training and the alarms have stacks that can be deployed later. This lists those that are missing.
@@ -67,7 +67,7 @@ def _show_accounts(document: "StatusDocument") -> None:
 def additional_accounts(folder: Path) -> "tuple[AccountDocument, ...]":
     """Describe the additional accounts, running or stopped, of the embedded cloud whose data directory is `folder`."""
     from edgetrain.deployment import process
-    from edgetrain.sdk.documents import AccountDocument
+    from edgetrain.documents.general import AccountDocument
 
     return tuple(
         AccountDocument(
@@ -85,7 +85,7 @@ def additional_accounts(folder: Path) -> "tuple[AccountDocument, ...]":
 def look(cloud: CloudName, data_dir: Path | None, stack: str | None) -> "StatusDocument":
     """Return the status of the cloud, and of its stacks if it runs."""
     from edgetrain.deployment import process
-    from edgetrain.sdk.documents import StatusDocument
+    from edgetrain.documents.general import StatusDocument
 
     if cloud is CloudName.AWS:
         stacks, web = _deployed(cloud, data_dir, stack)
@@ -116,7 +116,7 @@ def look(cloud: CloudName, data_dir: Path | None, stack: str | None) -> "StatusD
 
 def _deployed(cloud: CloudName, data_dir: Path | None, stack: str | None) -> tuple[dict[str, str], str | None]:
     """Return the stacks with their status, and the URL of the web app, or None if it is not deployed."""
-    from edgetrain.sdk.cloud.outputs import read_stacks
+    from edgetrain.cloud.outputs import read_stacks
 
     stacks, outputs = read_stacks(find_connection(cloud, data_dir, stack))
     return stacks, outputs.get("WebUrl")

@@ -28,8 +28,8 @@ from edgetrain.errors import CloudNotRunning, NotDeployed, TaskInvalid, UsageErr
 from edgetrain.tasks.pretrained.table import TEXT, describe_choices, list_networks
 
 if TYPE_CHECKING:
+    from edgetrain.documents.general import TaskDocument
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.documents import TaskDocument
     from edgetrain.tasks.base import Task
 
 #: Engine of a task's first model on this machine -> its description.
@@ -58,7 +58,7 @@ group = new_group("List, show, create, update and build tasks, and show their st
 @group.command("list")
 def list_(*, as_json: bool) -> None:
     """List the built-in tasks and those of installed packages."""
-    from edgetrain.sdk.documents import TasksDocument
+    from edgetrain.documents.general import TasksDocument
     from edgetrain.tasks.registry import get_task, task_names
 
     valid = []
@@ -238,7 +238,7 @@ def new(
     Without either, the file defines a small working classifier for rows of numbers, for you to edit.
     Existing files are not overwritten.
     """
-    from edgetrain.sdk.documents import NewTaskDocument
+    from edgetrain.documents.general import NewTaskDocument
     from edgetrain.tasks.files.new_task import note_hidden_module, write_task
 
     _check_new_options(kind, options, model, has_sample=sample is not None or public, images=images, full=full)
@@ -382,7 +382,7 @@ def build(
     Writes `program.tflite`, the initial `weights.safetensors`, `task.json`,
     and the parts of the `model.tflite` of published versions.
     """
-    from edgetrain.sdk.tasks.building import build_task
+    from edgetrain.importing.tasks.building import build_task
     from edgetrain.tasks.registry import load_task
 
     try:
@@ -415,8 +415,8 @@ def build(
 
 def describe(task: "Task") -> "TaskDocument":
     """Describe a task without importing TensorFlow."""
-    from edgetrain.sdk.documents import TaskDocument
-    from edgetrain.sdk.tasks.settings import list_settings
+    from edgetrain.documents.general import TaskDocument
+    from edgetrain.operating.tasks.settings import list_settings
     from edgetrain.tasks.calls import models_of
     from edgetrain.tasks.kinds import loss_named
 

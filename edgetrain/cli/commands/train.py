@@ -25,8 +25,8 @@ from edgetrain.errors import Interrupted, UsageError
 from edgetrain.tasks.pretrained.table import describe_choices
 
 if TYPE_CHECKING:
+    from edgetrain.documents.general import TrainingDocument
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.documents import TrainingDocument
 
 # The titles of two groups of options in `--help`.
 WHERE = "Training job"
@@ -215,7 +215,7 @@ def start_and_follow(
     Raises:
         Interrupted: Ctrl-C; the training continues.
     """
-    from edgetrain.sdk.documents import StartedTrainingDocument
+    from edgetrain.documents.general import StartedTrainingDocument
 
     # A model's interface is its input and its output. If that would differ from the live version's, `confirm` asks the
     # user.
@@ -254,13 +254,13 @@ def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: 
     from edgetrain.common.phases import showing_progress
     from edgetrain.contracts.learners import Standalone
     from edgetrain.datasets.sources import ClientSource
+    from edgetrain.documents.general import TrainDocument
+    from edgetrain.importing.tasks.growth_advice import TaskData
+    from edgetrain.importing.tasks.proposals import open_or_generate_task
     from edgetrain.inputs.tables.parsed_files import keep_parsed_files
     from edgetrain.models.evaluation.verdicts import verdict_of
-    from edgetrain.sdk.documents import TrainDocument
-    from edgetrain.sdk.simulation.local_trainings import LocalVersion
-    from edgetrain.sdk.tasks.growth_advice import TaskData
-    from edgetrain.sdk.tasks.proposals import open_or_generate_task
     from edgetrain.server.validation.learners import refuse_central_training
+    from edgetrain.simulation.local_trainings import LocalVersion
 
     make_importable()  # `training_jobs` belongs to the application's folder, not to the installed package
     from training_jobs.local import train_locally

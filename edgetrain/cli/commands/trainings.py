@@ -10,8 +10,8 @@ from edgetrain.cli.display.verdicts import note_verdict
 from edgetrain.cli.groups import new_group
 
 if TYPE_CHECKING:
+    from edgetrain.documents.general import TrainingDocument
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.documents import TrainingDocument
 
 # A central training trains on all imported data in one SageMaker job. The group fills each command's `deployment` and
 # `as_json` from the shared options, such as `--cloud` and `--json`. Heavy modules are imported inside the commands, so
@@ -22,7 +22,7 @@ group = new_group("List and show central trainings.")
 @group.command("list")
 def list_(*, deployment: "Deployment", as_json: bool) -> None:
     """List all central trainings, newest first."""
-    from edgetrain.sdk.documents import TrainingsDocument
+    from edgetrain.documents.general import TrainingsDocument
 
     trainings = tuple(deployment.trainings())
     if as_json:

@@ -22,10 +22,10 @@ from edgetrain.cli.cloud import deploy_application, start_cloud, stop_cloud
 from edgetrain.cli.commands.status import additional_accounts
 from edgetrain.cli.interrupts import signals_interrupt
 from edgetrain.cli.options import CocoOption
+from edgetrain.cloud.clouds import locate_data_dir
 from edgetrain.common.text.brevity import Detail
 from edgetrain.errors import UsageError
 from edgetrain.notes import has_code
-from edgetrain.sdk.cloud.clouds import locate_data_dir
 
 if TYPE_CHECKING:
     from edgetrain.deployment.process import RunningCloud
@@ -91,11 +91,11 @@ def up(
     Additional accounts that exist start and stop with the cloud. The detector `coco` is added in the background.
     Ctrl-C stops the cloud. With `--detach`, it runs until `edgetrain down`.
     """
+    from edgetrain.cloud.connection import Connection
+    from edgetrain.cloud.keeper_account import keeper_context
     from edgetrain.deployment.restored_copies import warn_if_restored
-    from edgetrain.sdk.cloud.connection import Connection
-    from edgetrain.sdk.cloud.keeper_account import keeper_context
-    from edgetrain.sdk.cloud.setup import set_up
-    from edgetrain.sdk.schedules.acting import pause_schedules
+    from edgetrain.operating.schedules.acting import pause_schedules
+    from edgetrain.operating.setup.finishing import set_up
 
     folder = locate_data_dir(data_dir)
     if keeper_account is not None and not deploy:
@@ -150,8 +150,8 @@ def _deploy(running: "RunningCloud", context: Mapping[str, str]) -> dict[str, st
     `context` has settings, as `cdk deploy -c` takes them. A deployment records its settings in its stacks' outputs.
     If the restored cloud had settings that the new deployment lacks, a note names them.
     """
-    from edgetrain.sdk.cloud.connection import Connection
-    from edgetrain.sdk.cloud.outputs import parse_recorded_settings, read_outputs
+    from edgetrain.cloud.connection import Connection
+    from edgetrain.cloud.outputs import parse_recorded_settings, read_outputs
 
     connection = Connection.embedded(running.endpoint)
     before = parse_recorded_settings(read_outputs(connection)) if running.restored else {}
@@ -168,7 +168,7 @@ def _deploy(running: "RunningCloud", context: Mapping[str, str]) -> dict[str, st
 
 def _start_accounts(folder: Path, accounts: Sequence[str]) -> None:
     """Start the additional accounts that `--account` names, each as `ID` or `ID:REGION`."""
-    from edgetrain.sdk.cloud.accounts import start_account
+    from edgetrain.cloud.accounts import start_account
 
     for named in accounts:
         account, _, region = named.partition(":")
@@ -188,7 +188,7 @@ def say_restored(running: "RunningCloud") -> None:
 
 def _show_cloud(running: "RunningCloud", stacks: dict[str, str], page: str | None, *, as_json: bool) -> None:
     """Print the running cloud with its stacks and accounts. `page` is the web app's URL, if it was published."""
-    from edgetrain.sdk.documents import StatusDocument
+    from edgetrain.documents.general import StatusDocument
 
     if as_json:
         console.emit(

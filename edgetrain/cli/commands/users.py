@@ -16,8 +16,8 @@ from edgetrain.cli.groups import new_group
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
+    from edgetrain.documents.users import InvitedDocument, PersonDocument, ResetDocument
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.users.documents import InvitedDocument, PersonDocument, ResetDocument
     from edgetrain.sdk.users.public import Role
 
 group = new_group("Manage accounts: people who sign in to the web app, and machine users with API tokens for scripts.")
@@ -207,7 +207,7 @@ def remove(name: Name, *, deployment: "Deployment") -> None:
 @group.command()
 def sync(*, deployment: "Deployment", as_json: bool) -> None:
     """Restore access of machine users after a deployment has reset the API's authoriser."""
-    from edgetrain.sdk.users.documents import SyncedDocument
+    from edgetrain.documents.users import SyncedDocument
 
     names = tuple(deployment.users.sync())
     if as_json:

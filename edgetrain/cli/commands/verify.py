@@ -19,8 +19,8 @@ from edgetrain.cli.options import RunArgument
 from edgetrain.errors import RunNotVerified
 
 if TYPE_CHECKING:
+    from edgetrain.documents.runs import VerifiedRound, VerifiedRunDocument
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.runs.documents import VerifiedRound, VerifiedRunDocument
 
 
 # The command's group replaces `deployment` by `--cloud`, `--stack` and `--data-dir`, and passes the Python API for

@@ -22,8 +22,8 @@ from edgetrain.deployment.web_bundle import DIST, WEB
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
+    from edgetrain.documents.general import PublishedDocument
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.documents import PublishedDocument
 
 group = new_group("Build, publish, share, serve and remove the web app.")
 

@@ -31,7 +31,7 @@ from edgetrain.common.whole_folders import make_folder
 from edgetrain.errors import Interrupted, NetworkMissing
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.cloud.federation import Federation
+    from edgetrain.cloud.federation import Federation
 
 #: The stacks of a federation with browsers; their dependencies are deployed with them.
 STACKS: Final = ("EdgetrainFederated", "EdgetrainEdge")
@@ -100,13 +100,13 @@ def demonstrate(out: Path, host: str | None, *, stays: bool) -> None:
     With `stays`, the cloud keeps running until Ctrl-C, so that people can join. `host` is this machine's address on the
     network, or None to detect it.
     """
+    from edgetrain.cloud.connection import Connection
+    from edgetrain.cloud.federation import connect
     from edgetrain.contracts.run_input import ADMINS
-    from edgetrain.sdk.cloud.connection import Connection
-    from edgetrain.sdk.cloud.federation import connect
-    from edgetrain.sdk.cloud.setup import set_up
-    from edgetrain.sdk.data.client_tests import hold_out
-    from edgetrain.sdk.users.accounts import invite
-    from edgetrain.sdk.users.sign_in import connect_sign_in
+    from edgetrain.importing.client_tests import hold_out
+    from edgetrain.operating.setup.finishing import set_up
+    from edgetrain.operating.users.accounts import invite
+    from edgetrain.operating.users.sign_in import connect_sign_in
     from edgetrain.server.state.starting import start_or_resume
 
     # A wrong address or a missing Playwright is reported now, before the slow steps.

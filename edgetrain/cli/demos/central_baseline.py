@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from edgetrain.errors import RunFailed
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.documents import TrainDocument
+    from edgetrain.documents.general import TrainDocument
 
 #: How long the process may take to end after each signal.
 GRACE_SECONDS = 10
@@ -38,7 +38,7 @@ class CentralTraining:
             RunFailed: the training failed; the message names the log file.
         """
         # With the import here, the training is already running while the documents' module loads.
-        from edgetrain.sdk.documents import TrainDocument
+        from edgetrain.documents.general import TrainDocument
 
         # With `--json`, standard output has only the result. The progress goes to the log.
         printed, _ = self.process.communicate()

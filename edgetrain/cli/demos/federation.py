@@ -27,11 +27,11 @@ from edgetrain.common.whole_folders import make_folder
 from edgetrain.errors import AccuracyTooLow, CloudAlreadyRunning, Interrupted
 
 if TYPE_CHECKING:
+    from edgetrain.cloud.federation import Federation
+    from edgetrain.cloud.session import Session
     from edgetrain.deployment.process import RunningCloud
-    from edgetrain.sdk.cloud.federation import Federation
-    from edgetrain.sdk.documents import ImportDocument, TrainDocument
-    from edgetrain.sdk.runs.documents import RunDocument
-    from edgetrain.sdk.session import Session
+    from edgetrain.documents.general import ImportDocument, TrainDocument
+    from edgetrain.documents.runs import RunDocument
 
 TASK: Final = "digits"
 #: The stacks of a federation; their dependencies are deployed with them.
@@ -108,8 +108,8 @@ def demonstrate(out: Path) -> "tuple[ImportDocument, TrainDocument, RunDocument]
         The import, the central training that serves as the baseline, and the federated run.
     """
     from edgetrain.cli.demos.central_baseline import LOG, central_training
-    from edgetrain.sdk.cloud.connection import Connection
-    from edgetrain.sdk.session import Session
+    from edgetrain.cloud.connection import Connection
+    from edgetrain.cloud.session import Session
 
     # `deployed_cloud` runs the first two steps, and five follow here.
     steps = Steps(7)
@@ -181,7 +181,7 @@ def fresh_cloud(folder: Path) -> "Iterator[RunningCloud]":
 
 def spread(federation: "Federation", say: Say) -> "ImportDocument":
     """Split the digits unevenly over the clients, and import them with the training program."""
-    from edgetrain.sdk.data.importing import import_task
+    from edgetrain.importing.imports import import_task
     from edgetrain.tasks.partition import Split
     from edgetrain.tasks.registry import get_task
 
@@ -211,8 +211,8 @@ def keep(
 ) -> str:
     """Write the plot, the summary and the model to `out`, and return a sentence about the model."""
     from edgetrain.cli.display.plot import draw_rounds
-    from edgetrain.sdk.models.registry import find_model
-    from edgetrain.sdk.models.sources import download_model
+    from edgetrain.cloud.registry import find_model
+    from edgetrain.exporting.sources import download_model
 
     save_file(out / SUMMARY, console.as_json(run))
     save_file(out / REFERENCE, console.as_json(reference))

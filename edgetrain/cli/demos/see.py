@@ -31,9 +31,9 @@ from edgetrain.common.whole_folders import make_folder
 from edgetrain.errors import Interrupted, ThingNotFound
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.cloud.connection import Connection
-    from edgetrain.sdk.models.documents import LookedAt, SeenDocument
-    from edgetrain.sdk.users.documents import InvitedDocument
+    from edgetrain.cloud.connection import Connection
+    from edgetrain.documents.models import LookedAt, SeenDocument
+    from edgetrain.documents.users import InvitedDocument
 
 #: The stacks for object detection; their dependencies are deployed with them.
 STACKS: Final = ("EdgetrainEdge",)
@@ -124,14 +124,14 @@ def demonstrate(out: Path, *, stays: bool, coco: bool = True) -> "SeenDocument":
 
     With `stays`, the cloud keeps running until Ctrl-C. Without `coco`, DETR is not downloaded.
     """
-    from edgetrain.sdk.cloud.connection import Connection
-    from edgetrain.sdk.cloud.federation import connect
-    from edgetrain.sdk.cloud.web_site import publish_site
-    from edgetrain.sdk.models.documents import SeenDocument
-    from edgetrain.sdk.models.first_detectors import serve_coco, serve_small_detector
-    from edgetrain.sdk.models.pretrained import import_pretrained
-    from edgetrain.sdk.users.accounts import add_machine, invite
-    from edgetrain.sdk.users.sign_in import connect_sign_in
+    from edgetrain.cloud.connection import Connection
+    from edgetrain.cloud.federation import connect
+    from edgetrain.documents.models import SeenDocument
+    from edgetrain.operating.setup.first_detectors import serve_coco, serve_small_detector
+    from edgetrain.operating.setup.pretrained import import_pretrained
+    from edgetrain.operating.setup.web_site import publish_site
+    from edgetrain.operating.users.accounts import add_machine, invite
+    from edgetrain.operating.users.sign_in import connect_sign_in
 
     images = {name: photograph(name) for name in PHOTOGRAPHS}
     # `program` is a browser's path. If there is one but Playwright is missing, the demo fails before it starts a cloud.
@@ -177,12 +177,12 @@ def _look(
     connection: "Connection", scene: Scene, images: dict[str, bytes], out: Path, say: Say
 ) -> "Iterator[LookedAt]":
     """Send each photograph to the API as the machine user, and write it with its boxes to `out`."""
+    from edgetrain.cloud.api_client import DetectionApi, http_send
+    from edgetrain.cloud.outputs import read_outputs
+    from edgetrain.documents.models import LookedAt
     from edgetrain.inputs.images.decoding import read_image
     from edgetrain.models.detection.drawing import draw
-    from edgetrain.sdk.cloud.outputs import read_outputs
-    from edgetrain.sdk.detection.api_client import DetectionApi, http_send
-    from edgetrain.sdk.models.documents import LookedAt
-    from edgetrain.sdk.users.tokens import fetch_token
+    from edgetrain.operating.users.tokens import fetch_token
 
     url = read_outputs(connection)["ApiUrl"]
     api = DetectionApi(url, fetch_token(connection, MACHINE), http_send(), say)

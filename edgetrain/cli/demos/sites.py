@@ -26,10 +26,10 @@ from edgetrain.common.whole_folders import make_folder
 from edgetrain.errors import EdgetrainError, Interrupted
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.cloud.connection import Connection
+    from edgetrain.cloud.connection import Connection
+    from edgetrain.documents.runs import RunDocument
+    from edgetrain.documents.sites import SiteLogDocument, SitesDemoDocument
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.runs.documents import RunDocument
-    from edgetrain.sdk.sites.documents import SiteLogDocument, SitesDemoDocument
     from edgetrain.sdk.sites.owner import Site
 
 TASK = "tumours"
@@ -109,10 +109,10 @@ def demo_sites(
 
 def demonstrate(out: Path) -> "SitesDemoDocument":
     """Run all steps, and return the summary. All processes end with it, also after an error."""
-    from edgetrain.sdk.cloud.clouds import connect_to_embedded
-    from edgetrain.sdk.cloud.keeper_account import keeper_context
+    from edgetrain.cloud.clouds import connect_to_embedded
+    from edgetrain.cloud.keeper_account import keeper_context
+    from edgetrain.documents.sites import DemoSite, SitesDemoDocument
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.sites.documents import DemoSite, SitesDemoDocument
 
     steps = Steps(6)
     folder = out / CLOUD
@@ -168,8 +168,8 @@ def demonstrate(out: Path) -> "SitesDemoDocument":
 
 def _store_tables(folder: Path) -> list[str]:
     """Create each hospital's account with its patients in a bucket, and return the buckets."""
+    from edgetrain.cloud.accounts import start_account
     from edgetrain.datasets.public.hospitals import tables
-    from edgetrain.sdk.cloud.accounts import start_account
 
     buckets = []
     for name, table in tables().items():
@@ -205,9 +205,9 @@ def _joined(operator: "Deployment", out: Path, say: Say, name: str, bucket: str)
 
 
 def _train(connection: "Connection", out: Path) -> "RunDocument":
+    from edgetrain.cloud.session import Session
+    from edgetrain.runs.reports import write_page
     from edgetrain.sdk.deployment import Deployment
-    from edgetrain.sdk.runs.reports import write_page
-    from edgetrain.sdk.session import Session
 
     run = Deployment(lambda: connection, console).federate(out / TASK_FILE, sites=list(PLACES), rounds=ROUNDS)
     watch_to_success(run, console.stderr())
@@ -223,9 +223,9 @@ def _denials(operator: "Connection", folder: Path, bucket: str, say: Say) -> dic
     """
     from botocore.exceptions import ClientError
 
+    from edgetrain.cloud.accounts import connect_account
+    from edgetrain.cloud.outputs import stack_outputs
     from edgetrain.deployment.naming import SITE_OUTPUT_PREFIX, SITE_STACK, prefix_of
-    from edgetrain.sdk.cloud.accounts import connect_account
-    from edgetrain.sdk.cloud.outputs import stack_outputs
     from edgetrain.storage.failures import code_of
 
     account, region = next(iter(PLACES.values()))

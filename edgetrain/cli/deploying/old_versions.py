@@ -7,8 +7,8 @@ from botocore.exceptions import ClientError
 
 from edgetrain import limits
 from edgetrain.cli.deploying.plan import Plan
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.outputs import read_outputs
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.outputs import read_outputs
 from edgetrain.storage.failures import code_of
 
 #: The buckets whose versioning depends on `recovery_days`.

@@ -13,11 +13,11 @@ from typing import Final
 from edgetrain.cli.deploying.typed_command import TypedCommand
 from edgetrain.cli.doctor.account import Wanted
 from edgetrain.cli.doctor.bootstrap import QUALIFIER_KEY
+from edgetrain.cloud.deployed_settings import ALARMS, DESTINATIONS, PROTECTIVE, choose_kept
+from edgetrain.cloud.outputs import LATER_STACKS, MAIN_STACK, MASK_KEEPER
 from edgetrain.deployment.endpoint_settings import list_served_tasks
 from edgetrain.deployment.naming import PREFIX_VARIABLE, SETTING_OUTPUT, SITE_STACK, prefix_of
 from edgetrain.errors import UsageError
-from edgetrain.sdk.cloud.deployed_settings import ALARMS, DESTINATIONS, PROTECTIVE, choose_kept
-from edgetrain.sdk.cloud.outputs import LATER_STACKS, MAIN_STACK, MASK_KEEPER
 
 CENTRAL: Final = "EdgetrainCentral"
 #: The stacks that can be named -> their dollars a month while nothing runs (docs/deploying.md#while-nothing-runs).

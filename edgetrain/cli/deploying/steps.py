@@ -22,20 +22,20 @@ from edgetrain.cli.commands.doctor import show_finding
 from edgetrain.cli.deploying.plan import Plan
 from edgetrain.cli.deploying.typed_command import list_context_options
 from edgetrain.cli.doctor import account, machine
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.federation import connect
+from edgetrain.cloud.findings import Finding, fail
+from edgetrain.cloud.outputs import read_outputs
 from edgetrain.common.application.node import node_environment
 from edgetrain.common.application.npm import npm_package
 from edgetrain.contracts import RunInput
 from edgetrain.contracts.sample_inputs import SAMPLE_TASK, sample_input
 from edgetrain.deployment.naming import DEPLOYING_VARIABLE, prefix_of
 from edgetrain.deployment.targets import TARGET_VARIABLE
+from edgetrain.doctor.examination import examine
+from edgetrain.documents.general import DoctorFinding
 from edgetrain.errors import DeploymentFailed
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.federation import connect
-from edgetrain.sdk.cloud.outputs import read_outputs
-from edgetrain.sdk.doctor.examination import examine
-from edgetrain.sdk.doctor.findings import Finding, fail
-from edgetrain.sdk.documents import DoctorFinding
-from edgetrain.sdk.models.first_detectors import serve_coco
+from edgetrain.operating.setup.first_detectors import serve_coco
 from edgetrain.server.state.current_task import find_index
 from edgetrain.storage.executions import StepFunctionsExecutions
 

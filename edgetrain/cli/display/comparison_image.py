@@ -14,7 +14,7 @@ from edgetrain.cli.display.comparison_table import MEGABYTE, name_of
 from edgetrain.cli.display.plot import CENTRAL, FEDERATED, SETTINGS, save
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.runs.comparison_documents import ComparisonDocument
+    from edgetrain.documents.comparison import ComparisonDocument
 
 #: Colour, line style and marker of each way, which differ without colour as well.
 STYLES: Final = {

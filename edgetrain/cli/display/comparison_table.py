@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from edgetrain.cli.display import scores
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.runs.comparison_documents import ComparisonDocument, WayDocument
+    from edgetrain.documents.comparison import ComparisonDocument, WayDocument
 
 #: Marks the column of `HEADER` that gets the name of the comparison's metric.
 SCORE: Final = "score"

@@ -13,7 +13,7 @@ from edgetrain.cli import console
 from edgetrain.common.text.figures import counted
 from edgetrain.contracts import Description
 from edgetrain.contracts.sites.descriptions import Bounds, ColumnDescription, SurvivalCurve
-from edgetrain.sdk.sites.description_words import (
+from edgetrain.operating.sites.description_words import (
     HIDDEN,
     describe_log_rank,
     explain_figures,

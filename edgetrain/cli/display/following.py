@@ -35,9 +35,9 @@ if TYPE_CHECKING:
     from rich.progress import Progress
     from rich.table import Table
 
+    from edgetrain.documents.runs import RunDocument
     from edgetrain.federated.refusal_groups import Refused
-    from edgetrain.sdk.runs.documents import RunDocument
-    from edgetrain.sdk.runs.following import RunProgress
+    from edgetrain.runs.following import RunProgress
     from edgetrain.sdk.runs.public import Run
 
 #: Terminal lines that are not available for finished rounds: headings, the current round, progress bar, prompt.
@@ -137,7 +137,7 @@ def show_lines(snapshots: "Iterable[RunProgress]", where: "Console") -> "RunProg
 
 def describe_long_wait(snapshot: "RunProgress") -> str | None:
     """Return a sentence if the current round has been waiting long for devices or sites."""
-    from edgetrain.sdk.runs.following import LONG_WAIT_SECONDS
+    from edgetrain.runs.following import LONG_WAIT_SECONDS
 
     live = snapshot.live
     # `devices` is the number of devices or sites that a round asks for, and `seconds` is how long the current round has

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Final
 from edgetrain.cli import console
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.models.documents import Int8Document
+    from edgetrain.documents.models import Int8Document
 
 #: The metrics' keys -> their headings. Both are average precisions from 0 to 1: at an overlap of 50 %, and COCO's mean.
 NAMES: Final = {"ap50": "AP50", "ap": "AP"}

@@ -14,7 +14,7 @@ from edgetrain.common.whole_files import save_file
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-    from edgetrain.sdk.runs.documents import RoundDocument
+    from edgetrain.documents.runs import RoundDocument
 
 #: Blue for federated and vermilion for central training, from the Okabe-Ito palette, which suits all kinds of colour
 #: vision.

@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING
 from edgetrain.cli import console
 from edgetrain.cli.display import scores
 from edgetrain.common.text.turnout import describe_missing
-from edgetrain.sdk.runs.shown_rounds import is_round_shown
+from edgetrain.runs.shown_rounds import is_round_shown
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.runs.documents import RoundDocument
+    from edgetrain.documents.runs import RoundDocument
 
 
 def shows_round(number: int, rounds: int | None) -> bool:

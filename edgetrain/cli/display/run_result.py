@@ -18,7 +18,7 @@ from edgetrain.cli.display.rounds import absence_remarks, personal_score
 from edgetrain.cli.display.verdicts import note_verdict, show_evaluation
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.runs.documents import RunDocument
+    from edgetrain.documents.runs import RunDocument
 
 
 def show_result(document: "RunDocument | None", *, as_json: bool) -> None:

@@ -14,7 +14,7 @@ from edgetrain.common.phases import Display, on_standard_error
 from edgetrain.common.reporter import Counter
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.runs.documents import RoundDocument
+    from edgetrain.documents.runs import RoundDocument
 
 
 class SimulationProgress:

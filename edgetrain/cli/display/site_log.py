@@ -24,7 +24,7 @@ from edgetrain.server.reports import numbers
 
 if TYPE_CHECKING:
     from edgetrain.contracts import AuditRecord, SiteColumns, SiteComparison, TallyQuestion
-    from edgetrain.sdk.sites.documents import LogEntry, SiteCheckDocument, SiteLogDocument
+    from edgetrain.documents.sites import LogEntry, SiteCheckDocument, SiteLogDocument
 
 #: Digits of an update's SHA-256 that are shown.
 DIGITS = 12

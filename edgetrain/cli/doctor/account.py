@@ -19,17 +19,17 @@ from botocore.exceptions import BotoCoreError, ClientError, UnknownRegionError
 
 from edgetrain import limits
 from edgetrain.cli.doctor import bootstrap, endpoint_instances, operators, releases, serverless
+from edgetrain.cloud.credentials import explain_credentials, load_credentials, needs_mfa_code, open_settings
+from edgetrain.cloud.findings import Finding, fail, ok, warn
+from edgetrain.cloud.outputs import MASK_KEEPER, stack_names
 from edgetrain.deployment.endpoint_updates import EndpointChoice
 from edgetrain.deployment.naming import prefix_of
+from edgetrain.doctor.stack_failures import WITHOUT_CLOUDFRONT, explain_failure
 from edgetrain.federated.batches import choose_concurrency
-from edgetrain.sdk.cloud.credentials import explain_credentials, load_credentials, needs_mfa_code, open_settings
-from edgetrain.sdk.cloud.outputs import MASK_KEEPER, stack_names
-from edgetrain.sdk.doctor.findings import Finding, fail, ok, warn
-from edgetrain.sdk.doctor.stack_failures import WITHOUT_CLOUDFRONT, explain_failure
 from edgetrain.storage.failures import code_of, message_of
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.cloud.connection import Connection
+    from edgetrain.cloud.connection import Connection
 
 #: AWS services that the application uses -> their names in botocore's list of endpoints.
 #: Not every region has all of them.

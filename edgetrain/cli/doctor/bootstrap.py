@@ -16,15 +16,15 @@ from typing import TYPE_CHECKING, Any, Final
 
 from botocore.exceptions import ClientError
 
+from edgetrain.cloud.findings import Finding, fail, ok, warn
 from edgetrain.common.application.places import application_dir
 from edgetrain.errors import UsageError
-from edgetrain.sdk.doctor.findings import Finding, fail, ok, warn
 from edgetrain.storage.failures import code_of, message_of
 from localcloud.errors import SynthesisFailed
 from localcloud.synthesis import read_project
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.cloud.connection import Connection
+    from edgetrain.cloud.connection import Connection
 
 #: `edgetrain deploy` answers a failure of this topic with `cdk bootstrap`.
 #: So only an account without any bootstrap fails with it.

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 
 from edgetrain.cli.doctor.serverless import MORE
-from edgetrain.sdk.doctor.findings import Finding, fail, ok, warn
+from edgetrain.cloud.findings import Finding, fail, ok, warn
 
 
 def name_quota(instance: str) -> str:

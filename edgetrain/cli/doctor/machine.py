@@ -19,6 +19,7 @@ from typing import Final
 
 from edgetrain import limits
 from edgetrain.cli.browser import find_browser
+from edgetrain.cloud.findings import Finding, fail, ok, warn
 from edgetrain.common.application.node import node_environment
 from edgetrain.common.application.places import application_dir, is_application, project_dir
 from edgetrain.common.installation import OF_TASKS, OF_THE_CLOUD, install_command, unsupported_versions
@@ -34,7 +35,6 @@ from edgetrain.deployment.packaging.bytecode import find_compiler, missing_compi
 from edgetrain.deployment.targets import AWS_PYTHON, MAX_MANYLINUX
 from edgetrain.errors import EdgetrainError, UsageError
 from edgetrain.models.runtime.native.library import MACHINES
-from edgetrain.sdk.doctor.findings import Finding, fail, ok, warn
 
 #: The supported Python (`.python-version`). TensorFlow has no build for a later one.
 PYTHON: Final = "3.14"

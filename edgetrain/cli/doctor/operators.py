@@ -3,11 +3,11 @@
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final
 
+from edgetrain.cloud.findings import Finding, ok, warn
 from edgetrain.errors import NotDeployed
-from edgetrain.sdk.doctor.findings import Finding, ok, warn
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.cloud.connection import Connection
+    from edgetrain.cloud.connection import Connection
 
 TOPIC: Final = "operators"
 
@@ -15,8 +15,8 @@ TOPIC: Final = "operators"
 def second_factors(connection: "Connection") -> Iterator[Finding]:
     """Warn of operators who sign in with only a password. A deployment without sign-in has no finding."""
     # These are imported only on use, so that the command line starts quickly.
-    from edgetrain.sdk.users.accounts import operators_without_second_factor
-    from edgetrain.sdk.users.sign_in import connect_sign_in
+    from edgetrain.operating.users.accounts import operators_without_second_factor
+    from edgetrain.operating.users.sign_in import connect_sign_in
 
     try:
         names = operators_without_second_factor(connect_sign_in(connection))

@@ -10,17 +10,17 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from edgetrain.cloud.findings import Finding, fail, warn
+from edgetrain.cloud.outputs import read_outputs
+from edgetrain.cloud.releases.finding import TOPIC, judge_release
+from edgetrain.cloud.releases.reading import read_release, read_stopped_release
+from edgetrain.documents.general import DeployedRelease
 from edgetrain.errors import EdgetrainError
-from edgetrain.sdk.cloud.outputs import read_outputs
-from edgetrain.sdk.doctor.findings import Finding, fail, warn
-from edgetrain.sdk.doctor.release import TOPIC, judge_release
-from edgetrain.sdk.documents import DeployedRelease
-from edgetrain.sdk.releases.reading import read_release, read_stopped_release
 from localcloud.durable.stopped import check_saved_data
 from localcloud.errors import StoreUnreadable
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.cloud.connection import Connection
+    from edgetrain.cloud.connection import Connection
 
 
 def check_cloud(connection: "Connection") -> Iterator[Finding]:

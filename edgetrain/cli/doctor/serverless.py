@@ -14,13 +14,13 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
+from edgetrain.cloud.findings import Finding, fail, ok, warn
+from edgetrain.cloud.outputs import ENDPOINT, parse_endpoints, stack_outputs
 from edgetrain.deployment.endpoint_updates import Allocation, EndpointChoice, Usage, count_peak, find_steps
 from edgetrain.deployment.naming import prefix_of
-from edgetrain.sdk.cloud.outputs import ENDPOINT, parse_endpoints, stack_outputs
-from edgetrain.sdk.doctor.findings import Finding, fail, ok, warn
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.cloud.connection import Connection
+    from edgetrain.cloud.connection import Connection
 
 #: Parts of the names of SageMaker's quotas.
 CONCURRENCY_QUOTA = "total concurrency"

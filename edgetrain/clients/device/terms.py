@@ -4,7 +4,7 @@ The policy comes from a file (`--policy`), or is made from the command's options
 checked by the same rules (`clients/shared/rules.py`).
 
 These `Terms` are the owner's, and not the terms of a round. `terms_of_options` makes them from options, and
-`sdk/sites/device_policy.py` from a file. `training.py` applies them to each piece of work.
+`owners/site/device_policy.py` from a file. `training.py` applies them to each piece of work.
 
 Data *leave* when they are sent to the operator. A policy's `shares` list what may leave besides updates. Its
 `min_group` is the fewest examples about which anything is reported. *Sums* are the update of a learner, such as boosted

@@ -2,7 +2,7 @@
 
 These are heuristics. A site can *describe* its columns to the operator, who generates a task from their categories and
 ranges (`describing.py`). It withholds the values of such a column, unless its owner lists the column in the policy's
-`describe_anyway`. `site check` also uses these functions, to find a column of people (`sdk/sites/people.py`).
+`describe_anyway`. `site check` also uses these functions, to find a column of people (`owners/site/people.py`).
 
 Each `by_` function returns the reason as words for the owner, or None if it finds none.
 """

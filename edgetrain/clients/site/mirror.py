@@ -1,7 +1,7 @@
 """Keep a folder equal to the objects under a prefix, so that the readers of files can read data in S3.
 
 The readers in `edgetrain.datasets` need local files. So `places.py` calls `mirror` whenever a site opens a task's data,
-and `sdk/data/s3_copies.py` copies what commands, programs and devices name.
+and `cloud/s3_copies.py` copies what commands, programs and devices name.
 Only what has changed since the last call is downloaded.
 
 An object's *tag* is a value from the store's listing that changes with its content. A *name* is a file's path relative

@@ -1,6 +1,6 @@
 """Recognise addresses such as `s3://bucket/prefix`, and name the local copies of objects by them.
 
-`sdk/data/s3_copies.py` copies `s3://BUCKET/KEY` to `TMPDIR/edgetrain-s3-RANDOM/NUMBER/BUCKET/KEY`. So the address
+`cloud/s3_copies.py` copies `s3://BUCKET/KEY` to `TMPDIR/edgetrain-s3-RANDOM/NUMBER/BUCKET/KEY`. So the address
 follows from the path alone, in any process, and also after the copy is deleted.
 """
 

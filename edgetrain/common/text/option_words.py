@@ -2,7 +2,7 @@
 
 The same code works for commands, for Python, for sites' policies and for the API's requests, and each of these spells
 an option differently. So a message calls `option("totals", "skip")` in place of writing `--totals skip`. A caller with
-another spelling sets it with `worded`, as `sdk/wording/boundary.py` does for a program, and `datasets/one_client.py`
+another spelling sets it with `worded`, as `arguments/calls.py` does for a program, and `datasets/one_client.py`
 for a site or a device.
 """
 

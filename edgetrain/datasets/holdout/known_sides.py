@@ -1,7 +1,7 @@
 """The sides (training, validation or test) that examples had in a task's earlier data sets (ADR 61).
 
 An import keeps each known example on its side. Otherwise a published version would be measured on examples that it has
-trained on. Examples are identified by their keys, which are 64-bit hashes of their content. `sdk/data/side_history.py`
+trained on. Examples are identified by their keys, which are 64-bit hashes of their content. `importing/side_history.py`
 collects and stores these sides, and `sides.py` applies them.
 
 *Copies* are examples with the same key, or images whose fingerprints (thumbnails) show the same photograph. The test

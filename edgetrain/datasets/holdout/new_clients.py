@@ -5,7 +5,7 @@ clients, all of them train, and a run tests each with a layer that is solved wit
 clients are held out, and do not train.
 
 *Recordings* are sounds and sensor logs. An import calls `choose_default_test` on its source of data
-(`sdk/data/client_data.py`). The terms:
+(`importing/client_data.py`). The terms:
 
 - A task *solves* its last layer if its learner is `Linear` without `refine`, which computes it from one round's sums.
 - The *verdict* is a run's statement of how good its model is.

@@ -3,7 +3,7 @@
 The operator never sees a site's rows. Each site names its columns, and answers questions with a "tally": a vector of
 counts and sums, of which only the total over all sites is used here. `describe` turns these totals into a
 `Description`, and `propose_task_source` generates a task from it by the rules of an import (`survey.py`).
-`sdk/sites/public.py` calls the first, and `sdk/sites/tasks.py` the second. `contracts/sites/descriptions.py` has the
+`sdk/sites/public.py` calls the first, and `operating/sites/tasks.py` the second. `contracts/sites/descriptions.py` has the
 messages, and the layout of a tally. The figures come from `described_counts.py`, `described_distributions.py` and
 `survival_curves.py`.
 

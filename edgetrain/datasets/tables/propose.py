@@ -7,7 +7,7 @@
 - the generated task `NAME`, if the new one is `NAME_trees` or `NAME_network`;
 - otherwise, a survey of all rows.
 
-`sdk/tasks/proposals.py` and `sdk/tasks/creating.py` find `propose_task` by the kind of input, and write the file. A
+`importing/tasks/proposals.py` and `sdk/tasks/creating.py` find `propose_task` by the kind of input, and write the file. A
 `TaskRequest` has what the user has given. A `Proposal` has the task's source, and the *reasons*: sentences that explain
 its settings to the user.
 

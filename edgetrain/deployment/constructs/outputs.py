@@ -1,7 +1,7 @@
 """Give a stack of the application the values by which people and commands find its resources (docs/adr/0011).
 
 `cdk deploy` prints every output. So only the `PLAIN` values are outputs of their own, and all others of a stack share
-one. `edgetrain.sdk.cloud.outputs` unpacks that, and its callers see no difference.
+one. `edgetrain.cloud.outputs` unpacks that, and its callers see no difference.
 """
 
 import json

@@ -4,7 +4,7 @@ ONNX graphs and users' own code cannot call `read_categories`, so they get look-
 word or a number to a *code*: 0 for an unknown text, 1 for the first category, and the number of categories + 1 for a
 gap.
 
-`tasks/export/tables/` puts the tables into ONNX graphs, and `sdk/models/usage/facts.py` uses them to describe a model
+`tasks/export/tables/` puts the tables into ONNX graphs, and `exporting/usage/facts.py` uses them to describe a model
 to its users. In all functions, `values` are the column's categories in their order, and `missing` are the task's own
 texts for a *gap*, a cell without a value. `find_readings` returns the numbers that a text may be, with a point or a
 comma as its decimal mark, and `read_cell_text` gives a number's usual spelling, with 15 digits.

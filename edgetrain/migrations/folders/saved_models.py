@@ -1,7 +1,7 @@
 """Read the folders of models that earlier releases have saved or downloaded.
 
 Such a folder is the user's, and may be read-only, so opening it writes nothing. It gets today's form when a model is
-next saved or converted into it (`sdk/models/saved_files.py`).
+next saved or converted into it (`exporting/saved_files.py`).
 
 - Before 0.8, a folder had no *record* of the files that Edgetrain has written.
 - Some simulations had their model only in a version's folder below `models`.

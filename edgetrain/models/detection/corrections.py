@@ -1,7 +1,7 @@
 """Check the boxes that people or devices have drawn on an image, before they are used for training.
 
 Such a corrected image is *feedback* for a detector. The API's routes call `checked_objects` when feedback is sent, and
-when a reviewer replaces its boxes. `edgetrain/sdk/feedback/access.py` does the same for the Python API.
+when a reviewer replaces its boxes. `edgetrain/operating/feedback.py` does the same for the Python API.
 """
 
 from collections.abc import Sequence

@@ -1,1 +1,1 @@
-"""Find, set up and remove a deployment, and connect to it."""
+"""The methods of `Deployment` for its stacks and its web app."""

@@ -8,10 +8,10 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from edgetrain.sdk.session import Session
+from edgetrain.cloud.session import Session
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.documents import (
+    from edgetrain.documents.general import (
         DoctorDocument,
         DoctorFinding,
         LogLine,
@@ -35,7 +35,7 @@ class CloudMethods:
         Raises:
             NotDeployed: With `check`, if the storage or the federation is not deployed.
         """
-        from edgetrain.sdk.cloud.outputs import Outputs, read_outputs
+        from edgetrain.cloud.outputs import Outputs, read_outputs
 
         flat = read_outputs(self._session.connection)
         if check:
@@ -49,7 +49,7 @@ class CloudMethods:
         Raises:
             NotDeployed: The API is not deployed.
         """
-        from edgetrain.sdk.cloud.outputs import require
+        from edgetrain.cloud.outputs import require
 
         flat = self.outputs()
         # The text is the subject and verb of the error's sentence, which says that the API is not deployed.
@@ -69,7 +69,7 @@ class CloudMethods:
         Raises:
             TaskNotFound: The deployment has neither a version nor a training program of this task.
         """
-        from edgetrain.sdk.tasks.state import read_state
+        from edgetrain.operating.tasks.state import read_state
 
         return read_state(self._session, task)
 
@@ -84,7 +84,7 @@ class CloudMethods:
         Raises:
             UsageError: No function has this name.
         """
-        from edgetrain.sdk.cloud.logs import LogReader, choose, follow_logs, log_groups
+        from edgetrain.cloud.logs import LogReader, choose, follow_logs, log_groups
 
         connection = self._session.connection
         groups = choose(log_groups(connection), function)
@@ -108,7 +108,7 @@ class CloudMethods:
             UsageError: The operator's name is invalid, or belongs to a machine user.
             NotDeployed: An operator is given, but the web app is not deployed.
         """
-        from edgetrain.sdk.cloud.setup import set_up
+        from edgetrain.operating.setup.finishing import set_up
 
         return set_up(self._session.connection, self._session.reporter.note, operator, coco=coco)
 
@@ -123,6 +123,6 @@ class CloudMethods:
         Args:
             on_finding: Is called with each finding as soon as it is known.
         """
-        from edgetrain.sdk.doctor.examination import examine
+        from edgetrain.doctor.examination import examine
 
         return examine(self._session.connection, on_finding, self._session.reporter.note)

@@ -4,12 +4,12 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from edgetrain.arguments.calls import word_for_python
 from edgetrain.common.text.paths import from_home
-from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.documents import PublishedDocument
-    from edgetrain.sdk.session import Session
+    from edgetrain.cloud.session import Session
+    from edgetrain.documents.general import PublishedDocument
 
 
 # The methods import their modules late, so that creating a `Web` loads none of them.
@@ -34,7 +34,7 @@ class Web:
         Raises:
             NodeMissing: Building needs Node.js, which is not installed.
         """
-        from edgetrain.sdk.cloud.web_site import publish_site
+        from edgetrain.operating.setup.web_site import publish_site
 
         session = self._session
         # `from_home` expands a leading `~`.
@@ -52,12 +52,12 @@ class Web:
             UsageError: The deployment has CloudFront.
             PortInUse: Another program uses the deployment's `web_port`.
         """
-        from edgetrain.sdk.cloud.local_site import serve_site
+        from edgetrain.operating.setup.local_site import serve_site
 
         serve_site(self._session.connection, on_ready or self._session.reporter.note)
 
     def remove(self) -> "PublishedDocument":
         """Delete the published files, so that their bucket can be deleted with the stack."""
-        from edgetrain.sdk.cloud.web_site import empty_site
+        from edgetrain.operating.setup.web_site import empty_site
 
         return empty_site(self._session.connection)

@@ -1,1 +1,1 @@
-"""Import a task's data into a deployment, and divide data among clients."""
+"""The methods of `Deployment` for tasks and their stored data."""

@@ -18,26 +18,26 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Never, Unpack
 
+from edgetrain.cloud.session import Session, format_task_argument
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.errors import DataNotFound, UsageError
 from edgetrain.notes import Note
-from edgetrain.sdk.session import Session, format_task_argument
 
 if TYPE_CHECKING:
     import numpy.typing as npt
 
+    from edgetrain.arguments.argument_types import DataLike, TaskLike, TestLike
+    from edgetrain.arguments.keywords import ImportOptions
     from edgetrain.contracts.learners import Linear
-    from edgetrain.inputs.base import InputSettings
-    from edgetrain.sdk.argument_types import DataLike, TaskLike, TestLike
-    from edgetrain.sdk.arguments.keywords import ImportOptions
-    from edgetrain.sdk.documents import (
+    from edgetrain.documents.general import (
         BuildDocument,
         ErasedDocument,
         HoldOutDocument,
         ImportDocument,
     )
-    from edgetrain.sdk.pruning.documents import PruneDocument
+    from edgetrain.documents.pruning import PruneDocument
+    from edgetrain.inputs.base import InputSettings
     from edgetrain.tasks.base import Task
 
 
@@ -120,17 +120,17 @@ class DataMethods:
             UsageError: An argument is invalid; the message shows a right one.
             EdgetrainError: The task cannot be built, or the data do not fit it.
         """
+        from edgetrain.arguments.given import gather_arguments, refuse_unnamed, select_arguments
+        from edgetrain.arguments.opening import task_and_data
+        from edgetrain.arguments.tasks import is_model, is_new_task
         from edgetrain.common.phases import showing_progress
         from edgetrain.common.random_state import random_state_kept
         from edgetrain.contracts import DataIndex
+        from edgetrain.importing.client_data import columns_now
+        from edgetrain.importing.imports import import_task, list_import_notes
+        from edgetrain.importing.tasks.growth_advice import TaskData
+        from edgetrain.importing.tasks.programs import migrate_task_file
         from edgetrain.inputs.tables.parsed_files import keep_parsed_files
-        from edgetrain.sdk.arguments.given import gather_arguments, refuse_unnamed, select_arguments
-        from edgetrain.sdk.arguments.opening import task_and_data
-        from edgetrain.sdk.arguments.tasks import is_model, is_new_task
-        from edgetrain.sdk.data.client_data import columns_now
-        from edgetrain.sdk.data.importing import import_task, list_import_notes
-        from edgetrain.sdk.tasks.growth_advice import TaskData
-        from edgetrain.sdk.tasks.programs import migrate_task_file
         from edgetrain.server.state.current_task import find_current_spec
         from edgetrain.storage.base import read_record
 
@@ -221,8 +221,8 @@ class DataMethods:
             max_objects: The most objects in one image of such a detector. Default: 64.
             fresh: Replace a stored program that Edgetrain would write differently now.
         """
-        from edgetrain.sdk.tasks.building import build_task
-        from edgetrain.sdk.tasks.programs import migrate_task_file
+        from edgetrain.importing.tasks.building import build_task
+        from edgetrain.importing.tasks.programs import migrate_task_file
 
         session = self._session
         place = None if folder is None else from_home(folder)
@@ -252,8 +252,8 @@ class DataMethods:
             UsageError: The share is not between 0 and 1, or the clients have test sets already.
             DataNotFound: The task has no imported data.
         """
-        from edgetrain.sdk.data.client_tests import hold_out
-        from edgetrain.sdk.documents import HoldOutDocument
+        from edgetrain.documents.general import HoldOutDocument
+        from edgetrain.importing.client_tests import hold_out
 
         name = self._session.resolve_task_name(task)
         with self._session.reporter.counting("Dividing the clients' data") as stored:
@@ -306,9 +306,9 @@ class DataMethods:
             DataNotFound: The task has never had this client.
             UsageError: A run or a training of the task is in progress.
         """
+        from edgetrain.cloud.publisher import connect_publisher
         from edgetrain.deployment.backups import delete_backups, find_backups
-        from edgetrain.sdk.data.erasure.erase import erase_client
-        from edgetrain.sdk.fleet.publisher import connect_publisher
+        from edgetrain.operating.erasure.erase import erase_client
 
         session = self._session
 
@@ -355,9 +355,9 @@ class DataMethods:
             runs: Delete only these runs, even if their versions are in use. The versions stay.
             confirm: True to delete, or a function that gets the preview and returns whether to delete.
         """
-        from edgetrain.sdk.pruning.prune import prune
-        from edgetrain.sdk.pruning.releases import list_released
-        from edgetrain.sdk.pruning.selection import KINDS, Selection
+        from edgetrain.operating.pruning.prune import prune
+        from edgetrain.operating.pruning.releases import list_released
+        from edgetrain.operating.pruning.selection import KINDS, Selection
 
         if not (isinstance(confirm, bool) or callable(confirm)):
             raise UsageError(f"confirm is {confirm!r}: expected True, False or a function")

@@ -1,1 +1,1 @@
-"""Detect objects with a downloaded version, the API or an endpoint. `public` is the Python API."""
+"""Detect objects with a downloaded version, and draw them."""

@@ -17,15 +17,15 @@ import numpy as np
 from PIL import Image
 
 from edgetrain import keys
+from edgetrain.arguments.calls import word_for_python
 from edgetrain.common.bounded_reads import read_file_or_pipe
 from edgetrain.common.text.paths import from_home
+from edgetrain.documents.feedback import ObjectDocument
+from edgetrain.documents.models import DetectedDocument
 from edgetrain.errors import UsageError
 from edgetrain.inputs.images.decoding import OwnImage, read_rgb
 from edgetrain.models.detection import drawing
-from edgetrain.sdk.detection.boxes import label_detections
-from edgetrain.sdk.feedback.documents import ObjectDocument
-from edgetrain.sdk.models.documents import DetectedDocument
-from edgetrain.sdk.wording.boundary import word_for_python
+from edgetrain.predicting.boxes import label_detections
 
 
 @word_for_python()
@@ -38,7 +38,7 @@ class LocalDetector:
         Args:
             folder: The folder that `Deployment.models.download` wrote.
         """
-        from edgetrain.sdk.models.answering import open_predictor
+        from edgetrain.predicting.answering import open_predictor
 
         predictor, _, _ = open_predictor(folder)
         if predictor.detector is None:

@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+from edgetrain.arguments.calls import word_for_python
 from edgetrain.clients.device import ledger
 from edgetrain.clients.device.home import choose_folder
 from edgetrain.clients.device.omitted_limit import lift_limit
@@ -9,7 +10,6 @@ from edgetrain.clients.device.terms import check_task
 from edgetrain.clients.device.trained_examples import forget_examples
 from edgetrain.errors import UsageError
 from edgetrain.migrations.folders.devices import migrate_device
-from edgetrain.sdk.wording.boundary import word_for_python
 
 
 @word_for_python()

@@ -18,6 +18,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self, Unpack
 
 from edgetrain import limits
+from edgetrain.arguments.calls import word_for_python
+from edgetrain.arguments.data_options import attach_options
 from edgetrain.clients.device import http
 from edgetrain.clients.device.background import Background
 from edgetrain.clients.device.home import choose_folder
@@ -36,22 +38,20 @@ from edgetrain.clients.device.starting import (
 )
 from edgetrain.clients.device.terms import Terms, terms_of_options
 from edgetrain.clients.device.threads import WatchedThreads
+from edgetrain.cloud.s3_copies import S3Copies
 from edgetrain.common.reporter import Reporter, choose_reporter
 from edgetrain.common.text.addresses import find_address
 from edgetrain.common.text.paths import from_home, parse_place
 from edgetrain.errors import ApiUnavailable, DeviceBusy, UsageError
-from edgetrain.sdk.arguments.data_options import attach_options
-from edgetrain.sdk.data.s3_copies import S3Copies
-from edgetrain.sdk.device.adding import ExampleFolder
-from edgetrain.sdk.device.answering import answer_or_fall_back, answer_personally, answer_rows
-from edgetrain.sdk.device.versions import Versions
-from edgetrain.sdk.models.predictions import Predictions
-from edgetrain.sdk.sites.device_policy import read_device_terms, terms_of_policy
-from edgetrain.sdk.wording.boundary import word_for_python
+from edgetrain.owners.device.adding import ExampleFolder
+from edgetrain.owners.device.answering import answer_or_fall_back, answer_personally, answer_rows
+from edgetrain.owners.device.versions import Versions
+from edgetrain.owners.site.device_policy import read_device_terms, terms_of_policy
+from edgetrain.predicting.predictions import Predictions
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.argument_types import RowsLike
-    from edgetrain.sdk.arguments.keywords import PredictOptions
+    from edgetrain.arguments.argument_types import RowsLike
+    from edgetrain.arguments.keywords import PredictOptions
 
 
 @word_for_python()

@@ -1,1 +1,1 @@
-"""Read and review corrected images. `public` is their Python API."""
+"""`Deployment.feedback`."""

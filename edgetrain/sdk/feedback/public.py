@@ -11,15 +11,15 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal
 
+from edgetrain.arguments.calls import word_for_python
+from edgetrain.cloud.session import Session, format_task_argument
 from edgetrain.common.text.paths import from_home
 from edgetrain.errors import FeedbackNotFound, UsageError
-from edgetrain.sdk.session import Session, format_task_argument
-from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
     from edgetrain.contracts import Decision, FeedbackStatus, ObjectRow
     from edgetrain.contracts import Feedback as FeedbackRow
-    from edgetrain.sdk.feedback.documents import FeedbackDocument
+    from edgetrain.documents.feedback import FeedbackDocument
     from edgetrain.server.state.central.feedback import FeedbackStore
 
 #: The argument `status` -> the status in the state table.
@@ -70,7 +70,7 @@ class Feedback:
             task: The name or file of the task whose detections were corrected. By default, all tasks.
             status: `pending`, `accepted`, `rejected`, or `all`.
         """
-        from edgetrain.sdk.feedback.documents import FeedbackDocument
+        from edgetrain.documents.feedback import FeedbackDocument
 
         if status not in STATUSES:
             raise UsageError(f"status is {status!r}: expected one of {', '.join(STATUSES)}")
@@ -84,7 +84,7 @@ class Feedback:
             feedback_id: Its `id`, as `list` returns it.
             task: The task's name or file. By default, the id is looked up in all tasks.
         """
-        from edgetrain.sdk.feedback.documents import FeedbackDocument
+        from edgetrain.documents.feedback import FeedbackDocument
 
         row = self._find(feedback_id, task)
         return CorrectedImage(FeedbackDocument.of(row), row.labels, self._store.image(row))
@@ -108,7 +108,7 @@ class Feedback:
             FeedbackReviewed: Another decision was made before.
             ObjectsInvalid: A box is invalid.
         """
-        from edgetrain.sdk.feedback.access import parse_boxes, read_boxes
+        from edgetrain.operating.feedback import parse_boxes, read_boxes
 
         row = self._find(feedback_id, task)
         objects = None
@@ -144,7 +144,7 @@ class Feedback:
         Raises:
             FeedbackNotFound: There is none with this id.
         """
-        from edgetrain.sdk.feedback.documents import FeedbackDocument
+        from edgetrain.documents.feedback import FeedbackDocument
 
         row = self._find(feedback_id, task)
         return FeedbackDocument.of(self._store.delete(row.task, row.id))
@@ -153,7 +153,7 @@ class Feedback:
         self, task: str, feedback_id: str, status: "Decision", objects: "tuple[ObjectRow, ...] | None"
     ) -> "FeedbackDocument":
         """Store a decision. `objects` replace the sender's boxes, unless they are None."""
-        from edgetrain.sdk.feedback.documents import FeedbackDocument
+        from edgetrain.documents.feedback import FeedbackDocument
 
         now = datetime.now(UTC).isoformat(timespec="seconds")
         return FeedbackDocument.of(self._store.review(task, feedback_id, status, objects=objects, reviewed_at=now))
@@ -169,7 +169,7 @@ class Feedback:
 
     def _list_tasks(self, task: str | Path | None) -> Sequence[str]:
         """Return the name of `task`, or without one the names of all tasks that can have feedback."""
-        from edgetrain.sdk.tasks.names import list_published
+        from edgetrain.cloud.task_names import list_published
         from edgetrain.tasks.builtin.objects import TASK as OBJECTS
 
         if task is not None:
@@ -189,6 +189,6 @@ class Feedback:
 
     @cached_property
     def _store(self) -> "FeedbackStore":
-        from edgetrain.sdk.feedback.access import connect_feedback
+        from edgetrain.operating.feedback import connect_feedback
 
         return connect_feedback(self._session.connection)

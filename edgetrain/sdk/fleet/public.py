@@ -15,17 +15,17 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from edgetrain.sdk.wording.boundary import word_for_python
+from edgetrain.arguments.calls import word_for_python
 
 if TYPE_CHECKING:
+    from edgetrain.cloud.session import Session
     from edgetrain.contracts.devices import EnrolmentDocument
-    from edgetrain.sdk.fleet.documents import (
+    from edgetrain.documents.fleet import (
         ClientsDocument,
         DevicesDocument,
         RestoredDocument,
         RevokedDocument,
     )
-    from edgetrain.sdk.session import Session
     from edgetrain.server.state.fleet.devices import DeviceStore
     from edgetrain.server.state.fleet.tickets import TicketStore
 
@@ -53,8 +53,8 @@ class Devices:
             task: A task's name or file. It must exist, but restricts nothing: an enrolled device may run and train
                 every task.
         """
-        from edgetrain.sdk.cloud.outputs import read_outputs
-        from edgetrain.sdk.fleet.publisher import connect_publisher
+        from edgetrain.cloud.outputs import read_outputs
+        from edgetrain.cloud.publisher import connect_publisher
         from edgetrain.server.state.fleet.enrolling import enrol
 
         if task is not None:
@@ -72,7 +72,7 @@ class Devices:
         A device's `tasks` have its `version`, `assigned_version`, `health` and `reasons`.
         Its `training` has its part in each task's rounds.
         """
-        from edgetrain.sdk.fleet import devices
+        from edgetrain.operating.fleet import devices
         from edgetrain.server.state.rejections import add_still_served
         from edgetrain.server.state.trained_tasks import trained_tasks
 
@@ -92,7 +92,7 @@ class Devices:
             device: Its present name, or its id.
             name: Its new name.
         """
-        from edgetrain.sdk.fleet import devices
+        from edgetrain.operating.fleet import devices
 
         with self._session.record("RenameDevice", name=name):
             devices.rename(self._fleet(), device, name, datetime.now(UTC))
@@ -104,7 +104,7 @@ class Devices:
             device: Its name or id.
             fleet: If True, `device` is a fleet's name, and all its devices are revoked.
         """
-        from edgetrain.sdk.fleet import devices, whole_fleets
+        from edgetrain.operating.fleet import devices, whole_fleets
 
         with self._record("Revoke", device, is_fleet=fleet):
             return (whole_fleets.revoke_fleet if fleet else devices.revoke)(self._fleet(), device, datetime.now(UTC))
@@ -116,7 +116,7 @@ class Devices:
             device: Its name or id.
             fleet: If True, `device` is a fleet's name: all its devices are suspended, and its code is cancelled.
         """
-        from edgetrain.sdk.fleet import devices, whole_fleets
+        from edgetrain.operating.fleet import devices, whole_fleets
 
         with self._record("Suspend", device, is_fleet=fleet):
             (whole_fleets.suspend_fleet if fleet else devices.suspend)(self._fleet(), device, datetime.now(UTC))
@@ -127,7 +127,7 @@ class Devices:
         Args:
             task: List only the clients of the task with this name. Default: all tasks.
         """
-        from edgetrain.sdk.fleet import participants
+        from edgetrain.operating.fleet import participants
 
         return participants.list_clients(*self._registry(task))
 
@@ -140,7 +140,7 @@ class Devices:
                 is always lifted for all tasks.
             fleet: If True, `client` is a fleet's name, and all its devices are restored.
         """
-        from edgetrain.sdk.fleet import participants, whole_fleets
+        from edgetrain.operating.fleet import participants, whole_fleets
 
         with self._record("Resume", client, is_fleet=fleet):
             return (whole_fleets.restore_fleet if fleet else participants.restore)(*self._registry(task), client)
@@ -153,7 +153,7 @@ class Devices:
 
     def _fleet(self) -> "DeviceStore":
         """Return the store of all devices."""
-        from edgetrain.sdk.fleet.publisher import connect_publisher
+        from edgetrain.cloud.publisher import connect_publisher
 
         return connect_publisher(self._session.connection)[1]
 

@@ -1,1 +1,1 @@
-"""List, download, promote and apply published models. `public` and `predictions` are their Python API."""
+"""`Deployment.models`, and the functions that predict with, evaluate and export a saved model."""

@@ -10,17 +10,17 @@ from pathlib import Path
 from typing import Any, overload
 
 from edgetrain import keys
+from edgetrain.arguments.calls import word_for_python
 from edgetrain.common.text.coefficients import list_cells, list_headings
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.contracts.coefficients import Coefficient, Coefficients
 from edgetrain.errors import UsageError
-from edgetrain.sdk.models.coefficient_files import COLUMNS, tabulate_folder
-from edgetrain.sdk.models.folder_checks import check_model_files
-from edgetrain.sdk.models.saved_files import find_version_folder
-from edgetrain.sdk.models.staged_models import StagedModel
-from edgetrain.sdk.wording.boundary import word_for_python
+from edgetrain.exporting.coefficient_files import COLUMNS, tabulate_folder
+from edgetrain.exporting.folder_checks import check_model_files
+from edgetrain.exporting.saved_files import find_version_folder
+from edgetrain.exporting.staged_models import StagedModel
 
 
 @word_for_python()
@@ -85,7 +85,7 @@ class CoefficientTable(Sequence[Coefficient]):
         Raises:
             ExtraMissing: pandas is not installed.
         """
-        from edgetrain.sdk.models.predictions import import_pandas
+        from edgetrain.predicting.predictions import import_pandas
 
         frame = import_pandas().DataFrame([*map(astuple, self)], columns=COLUMNS)
         return frame.astype(dict.fromkeys(("ratio", "ratio_low", "ratio_high", "rows"), float))

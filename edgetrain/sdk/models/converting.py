@@ -9,15 +9,15 @@ The docstring of `export` is published in the Python reference.
 
 from pathlib import Path
 
+from edgetrain.arguments.calls import word_for_python
+from edgetrain.cloud.session import format_task_argument, open_offline_session
 from edgetrain.common.reporter import Reporter, choose_reporter
 from edgetrain.common.text.paths import from_home
-from edgetrain.sdk.models.documents import DownloadDocument
-from edgetrain.sdk.models.saved_files import enter_job_folder
-from edgetrain.sdk.models.saving import Format, FormatName, save_model
-from edgetrain.sdk.models.sources import open_saved_folder
-from edgetrain.sdk.models.staged_models import StagedModel
-from edgetrain.sdk.session import format_task_argument, open_offline_session
-from edgetrain.sdk.wording.boundary import word_for_python
+from edgetrain.documents.models import DownloadDocument
+from edgetrain.exporting.saved_files import enter_job_folder
+from edgetrain.exporting.saving import Format, FormatName, save_model
+from edgetrain.exporting.sources import open_saved_folder
+from edgetrain.exporting.staged_models import StagedModel
 
 
 @word_for_python()

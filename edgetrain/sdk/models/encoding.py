@@ -10,20 +10,20 @@ from typing import TYPE_CHECKING, Any, Unpack
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.arguments.calls import word_for_python
+from edgetrain.arguments.data_options import attach_options
 from edgetrain.common.text.option_words import get_words
 from edgetrain.datasets.tables.frames import convert_to_table, is_named
 from edgetrain.errors import UsageError
 from edgetrain.inputs.tables.columns import Columns
 from edgetrain.inputs.tables.layout import find_input_columns, split_by_column
 from edgetrain.models.inference.predictor import Predictor
-from edgetrain.sdk.arguments.data_options import attach_options
-from edgetrain.sdk.models.answering import open_predictor
-from edgetrain.sdk.models.inputs import read_parts
-from edgetrain.sdk.wording.boundary import word_for_python
+from edgetrain.predicting.answering import open_predictor
+from edgetrain.predicting.inputs import read_parts
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.argument_types import RowsLike
-    from edgetrain.sdk.arguments.keywords import PredictOptions
+    from edgetrain.arguments.argument_types import RowsLike
+    from edgetrain.arguments.keywords import PredictOptions
 
 
 @word_for_python()

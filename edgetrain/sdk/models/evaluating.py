@@ -20,6 +20,10 @@ from pathlib import Path
 from typing import Unpack
 
 from edgetrain import keys
+from edgetrain.arguments.argument_types import LabelledLike, ThresholdsLike
+from edgetrain.arguments.calls import word_for_python
+from edgetrain.arguments.data_options import attach_options
+from edgetrain.arguments.keywords import EvaluateOptions
 from edgetrain.common.array_types import Array
 from edgetrain.common.delivery import NO_FILES, Delivery
 from edgetrain.common.quiet import quiet
@@ -33,6 +37,17 @@ from edgetrain.contracts.metrics import main_metric
 from edgetrain.contracts.onnx_checks import OnnxCheck
 from edgetrain.contracts.results import ModelResults, add_caveats
 from edgetrain.errors import UsageError
+from edgetrain.exporting.exports import Exporter, NoExport
+from edgetrain.exporting.folder_checks import FOR_EVALUATIONS, check_model_files
+from edgetrain.exporting.onnx_measuring import measure_onnx
+from edgetrain.exporting.saved_files import (
+    BUCKET,
+    EXPORT_FOLDER,
+    ONNX_FILES,
+    enter_job_folder,
+    find_version_folder,
+    read_folder_manifest,
+)
 from edgetrain.federated.weights import decode_as_views
 from edgetrain.inputs.declarations import find_kind
 from edgetrain.inputs.logs.spec import LOGS
@@ -56,23 +71,8 @@ from edgetrain.models.runtime.own_data import as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 from edgetrain.models.runtime.trainers.program import TrainerProgram, load_program
 from edgetrain.notes import has_code
-from edgetrain.sdk.argument_types import LabelledLike, ThresholdsLike
-from edgetrain.sdk.arguments.data_options import attach_options
-from edgetrain.sdk.arguments.keywords import EvaluateOptions
-from edgetrain.sdk.models.exports import Exporter, NoExport
-from edgetrain.sdk.models.folder_checks import FOR_EVALUATIONS, check_model_files
-from edgetrain.sdk.models.labelled_files import LabelledExamples, read_labelled, read_own_data
-from edgetrain.sdk.models.onnx_measuring import measure_onnx
-from edgetrain.sdk.models.saved_files import (
-    BUCKET,
-    EXPORT_FOLDER,
-    ONNX_FILES,
-    enter_job_folder,
-    find_version_folder,
-    read_folder_manifest,
-)
-from edgetrain.sdk.models.trained_examples import UNCHECKED, TrainedExamples
-from edgetrain.sdk.wording.boundary import word_for_python
+from edgetrain.predicting.labelled_files import LabelledExamples, read_labelled, read_own_data
+from edgetrain.predicting.trained_examples import UNCHECKED, TrainedExamples
 from edgetrain.server.comparison.on_test_set import NotComparable, measure_by_names
 from edgetrain.server.state.trainer_files import delivery_from
 from edgetrain.storage.base import parse_record

@@ -4,16 +4,16 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Unpack
 
+from edgetrain.arguments.data_options import attach_options
+from edgetrain.cloud.session import Session
 from edgetrain.deployment.naming import DEPLOY_ENDPOINTS
 from edgetrain.errors import NotDeployed
-from edgetrain.sdk.arguments.data_options import attach_options
-from edgetrain.sdk.session import Session
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.argument_types import RowsLike, ThresholdsLike
-    from edgetrain.sdk.arguments.keywords import PredictOptions
-    from edgetrain.sdk.models.documents import DetectedDocument, DetectionsDocument
-    from edgetrain.sdk.models.predictions import Predictions
+    from edgetrain.arguments.argument_types import RowsLike, ThresholdsLike
+    from edgetrain.arguments.keywords import PredictOptions
+    from edgetrain.documents.models import DetectedDocument, DetectionsDocument
+    from edgetrain.predicting.predictions import Predictions
 
 
 class PredictionMethods:
@@ -56,7 +56,7 @@ class PredictionMethods:
             min_score: The lowest score to report, from 0 to 1. Default: the version's.
             max_detections: The most objects to report.
         """
-        from edgetrain.sdk.detection.endpoint import detect_at_endpoint
+        from edgetrain.predicting.detections import detect_at_endpoint
         from edgetrain.sdk.detection.public import read_image_bytes
 
         self._check_endpoint(task)
@@ -89,7 +89,7 @@ class PredictionMethods:
             ModelNotFound: No version has been promoted.
             UsageError: The model does not take such input, or a column is missing or has an invalid cell.
         """
-        from edgetrain.sdk.models.at_endpoint import predict_at_endpoint
+        from edgetrain.predicting.at_endpoint import predict_at_endpoint
 
         name = self._session.resolve_task_name(task)
         self._check_endpoint(name)

@@ -3,14 +3,14 @@
 from pathlib import Path
 from typing import TYPE_CHECKING, Unpack
 
-from edgetrain.sdk.arguments.data_options import attach_options
-from edgetrain.sdk.models.answering import predict_in_batches
-from edgetrain.sdk.models.predictions import Predictions, join_predictions
-from edgetrain.sdk.wording.boundary import word_for_python
+from edgetrain.arguments.calls import word_for_python
+from edgetrain.arguments.data_options import attach_options
+from edgetrain.predicting.answering import predict_in_batches
+from edgetrain.predicting.predictions import Predictions, join_predictions
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.argument_types import RowsLike, ThresholdsLike
-    from edgetrain.sdk.arguments.keywords import PredictOptions
+    from edgetrain.arguments.argument_types import RowsLike, ThresholdsLike
+    from edgetrain.arguments.keywords import PredictOptions
 
 
 @word_for_python()

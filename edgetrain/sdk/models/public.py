@@ -16,20 +16,21 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Literal, Unpack
 
 from edgetrain import keys
+from edgetrain.arguments.calls import word_for_python
+from edgetrain.arguments.data_options import attach_options
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.deployment.naming import DEPLOY_ENDPOINTS
 from edgetrain.errors import NotDeployed, UsageError
-from edgetrain.sdk.arguments.data_options import attach_options
-from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
+    from edgetrain.arguments.argument_types import RowsLike, ThresholdsLike
+    from edgetrain.arguments.keywords import PredictOptions
+    from edgetrain.cloud.session import Session
     from edgetrain.contracts import Manifest
     from edgetrain.contracts.devices import RolloutDocument
     from edgetrain.contracts.verdicts import Comparison
-    from edgetrain.sdk.argument_types import RowsLike, ThresholdsLike
-    from edgetrain.sdk.arguments.keywords import PredictOptions
-    from edgetrain.sdk.models.documents import (
+    from edgetrain.documents.models import (
         AccessDocument,
         DownloadDocument,
         ModelVersion,
@@ -37,9 +38,8 @@ if TYPE_CHECKING:
         PromoteDocument,
         VerifyDocument,
     )
-    from edgetrain.sdk.models.exports import Exporter
-    from edgetrain.sdk.models.predictions import Predictions
-    from edgetrain.sdk.session import Session
+    from edgetrain.exporting.exports import Exporter
+    from edgetrain.predicting.predictions import Predictions
     from edgetrain.server.comparison.decision import Decision
     from edgetrain.server.state.fleet.rollouts import Rollouts
 
@@ -62,7 +62,7 @@ class Models:
         Args:
             task: The task's name or file. Default: all tasks.
         """
-        from edgetrain.sdk.models.registry import describe_models
+        from edgetrain.cloud.registry import describe_models
 
         name = None if task is None else self._session.resolve_task_name(task)
         return describe_models(self._session.federation, name)
@@ -74,7 +74,7 @@ class Models:
             task: The task's name or file.
             version: The version's number. Default: the newest.
         """
-        from edgetrain.sdk.models.registry import describe_model
+        from edgetrain.cloud.registry import describe_model
         from edgetrain.server.history.monitoring import read_monitoring
 
         federation = self._session.federation
@@ -89,8 +89,8 @@ class Models:
             task: The task's name or file.
             device: The name or id of the only device whose data have changed. Default: all devices and the endpoint.
         """
-        from edgetrain.sdk.fleet.devices import accept_drift
-        from edgetrain.sdk.fleet.publisher import connect_publisher
+        from edgetrain.cloud.publisher import connect_publisher
+        from edgetrain.operating.fleet.devices import accept_drift
 
         name = self._session.resolve_task_name(task)
         accept_drift(connect_publisher(self._session.connection)[1], name, device)
@@ -123,13 +123,13 @@ class Models:
             pictures: For `int8`: a folder of typical images for the calibration. Default: the task's training images.
             columns: Whether `model.onnx` has one input for each column of a table, in place of `input`.
         """
+        from edgetrain.cloud.session import format_task_argument
         from edgetrain.datasets.owners import client_id
+        from edgetrain.documents.models import DownloadDocument
+        from edgetrain.exporting.saving import Format, save_model
+        from edgetrain.exporting.sources import open_version
         from edgetrain.models.inference.versions import add_attached_onnx
-        from edgetrain.sdk.models.documents import DownloadDocument
-        from edgetrain.sdk.models.saving import Format, save_model
-        from edgetrain.sdk.models.sources import open_version
-        from edgetrain.sdk.runs.personal_models import open_own_model
-        from edgetrain.sdk.session import format_task_argument
+        from edgetrain.simulation.personal_models import open_own_model
 
         wanted = Format(format, columns, None if pictures is None else from_home(pictures))
         federation = self._session.federation
@@ -169,7 +169,7 @@ class Models:
             explain: As in `edgetrain.predict`.
             **options: The data options of `edgetrain.predict`.
         """
-        from edgetrain.sdk.models.predictions import join_predictions
+        from edgetrain.predicting.predictions import join_predictions
 
         batches = self.predict_in_batches(
             task, rows, version=version, thresholds=thresholds, explain=explain, **options
@@ -196,10 +196,10 @@ class Models:
             explain: As in `edgetrain.predict`.
             **options: The data options of `edgetrain.predict`.
         """
+        from edgetrain.cloud.registry import fetch_version_files
         from edgetrain.contracts import TaskSpec
         from edgetrain.models.inference.versions import explain_unusable, list_needed_files
-        from edgetrain.sdk.models.answering import predict_batches_from_files
-        from edgetrain.sdk.models.registry import fetch_version_files
+        from edgetrain.predicting.answering import predict_batches_from_files
         from edgetrain.server.state.live_version import read_served_pointer
         from edgetrain.storage.base import parse_record
 
@@ -251,8 +251,8 @@ class Models:
             secure_aggregation: Whether these mask their counts, as in `Deployment.evaluate`.
             force: Measure a private version on the clients' examples. Neither version has an epsilon afterwards.
         """
+        from edgetrain.cloud.registry import describe_model
         from edgetrain.sdk.models.choosing_thresholds import publish_thresholds
-        from edgetrain.sdk.models.registry import describe_model
 
         given = {"sites": sites, "devices": devices, "secure_aggregation": secure_aggregation}
         where = {name: value for name, value in given.items() if value is not None}
@@ -266,8 +266,8 @@ class Models:
             task: The task's name or file.
             version: The version's number. Default: the newest.
         """
-        from edgetrain.sdk.models.documents import VerifyDocument
-        from edgetrain.sdk.models.registry import verify_model
+        from edgetrain.cloud.registry import verify_model
+        from edgetrain.documents.models import VerifyDocument
 
         manifest = self._find(task, version)
         files = verify_model(self._session.federation, manifest)
@@ -289,7 +289,7 @@ class Models:
         from datetime import UTC, datetime
 
         from edgetrain.contracts.versions import VersionAccess
-        from edgetrain.sdk.models.documents import AccessDocument
+        from edgetrain.documents.models import AccessDocument
         from edgetrain.server.state import version_access
 
         manifest = self._find(task, version)
@@ -323,11 +323,11 @@ class Models:
                 `ssd-mobilenet-v2` becomes version 1, and `detr-resnet-50` is downloaded from the Hugging Face hub.
             task: For a folder: the task that gets the version. Default: the simulation's.
         """
-        from edgetrain.sdk.models import pretrained
-        from edgetrain.sdk.models.first_detectors import serve_small_detector
+        from edgetrain.operating.setup import pretrained
+        from edgetrain.operating.setup.first_detectors import serve_small_detector
 
         if model not in ("ssd-mobilenet-v2", "detr-resnet-50"):
-            from edgetrain.sdk.models.importing import import_simulation
+            from edgetrain.operating.versions.importing import import_simulation
 
             if not isinstance(model, str | Path) or not from_home(model).is_dir():
                 raise UsageError(
@@ -369,14 +369,14 @@ class Models:
                 raise an error to keep that version, or return True to let a worse one replace it.
         """
         from edgetrain.contracts.seen import SeenLive
+        from edgetrain.documents.models import PromoteDocument
         from edgetrain.federated.privacy.audience import describe_api_audience
         from edgetrain.models.evaluation.comparison import warn_about
         from edgetrain.models.evaluation.onnx_checks import read_onnx_caveats
         from edgetrain.models.inference.interfaces import read_served_interface
         from edgetrain.models.inference.sample_requests import format_curl
         from edgetrain.models.inference.versions import check_usable
-        from edgetrain.sdk.models.at_endpoint import read_served_description
-        from edgetrain.sdk.models.documents import PromoteDocument
+        from edgetrain.predicting.at_endpoint import read_served_description
         from edgetrain.server.comparison.gate import decide_choice
         from edgetrain.server.state.central import promoting as serving
         from edgetrain.server.state.central.promotions import Promotions
@@ -465,7 +465,7 @@ class Models:
         """
         from edgetrain.contracts.seen import SeenRollout
         from edgetrain.federated.fleet.stage_plans import parse_stage_plan
-        from edgetrain.sdk.fleet.stages import check_stages, follow_stages
+        from edgetrain.operating.fleet.stages import check_stages, follow_stages
         from edgetrain.server.comparison.rollout_choice import decide_rollout
         from edgetrain.server.state.rejections import add_still_served
 
@@ -517,7 +517,7 @@ class Models:
 
     def _compare(self, new: "Manifest", in_use: "Manifest | None") -> "Comparison | None":
         """Compare a version with the one in use, and report the result unless the version is worse."""
-        from edgetrain.sdk.models.comparing import compare_on_same_data
+        from edgetrain.operating.versions.comparing import compare_on_same_data
 
         if in_use is None or in_use.version == new.version:
             return None
@@ -534,7 +534,7 @@ class Models:
         return done
 
     def _find(self, task: str | Path, version: int | None, *, with_deleted: bool = False) -> "Manifest":
-        from edgetrain.sdk.models.registry import find_model
+        from edgetrain.cloud.registry import find_model
 
         if version is not None and (not isinstance(version, int) or version < 1):
             raise UsageError(f"version is {version!r}: expected a whole number from 1, such as version=2")
@@ -546,8 +546,8 @@ class Models:
         """Return what runs the `export` of a trainer's version, or None for a version without a trainer."""
         if not manifest.has_trainer:
             return None
-        from edgetrain.sdk.models.exports import open_exporter
-        from edgetrain.sdk.session import format_task_argument
+        from edgetrain.cloud.session import format_task_argument
+        from edgetrain.exporting.exports import open_exporter
 
         return open_exporter(self._session, manifest, format_task_argument(task))
 
@@ -559,8 +559,8 @@ class Models:
         """
         if (exporter := self._exporter(task, manifest)) is None:
             return manifest
-        from edgetrain.sdk.models.attaching import attach_onnx
-        from edgetrain.sdk.session import format_task_argument
+        from edgetrain.cloud.session import format_task_argument
+        from edgetrain.operating.versions.attaching import attach_onnx
         from edgetrain.tasks.files.loading import is_file
 
         # A user who names the trainer's file expects its present `export` to be served, so an attached model is
@@ -569,7 +569,7 @@ class Models:
         return attach_onnx(self._session.federation, manifest, exporter, compare=compare, on_devices=on_devices)
 
     def _detr_files(self) -> dict[str, bytes]:
-        from edgetrain.sdk.models.converted_detr import detr_files
+        from edgetrain.operating.setup.converted_detr import detr_files
 
         note = self._session.reporter.note
         files = detr_files(note)
@@ -577,7 +577,7 @@ class Models:
         return files
 
     def _rollouts(self) -> "Rollouts":
-        from edgetrain.sdk.fleet.publisher import connect_publisher
+        from edgetrain.cloud.publisher import connect_publisher
         from edgetrain.server.state.fleet.rollouts import Rollouts
 
         publisher, devices = connect_publisher(self._session.connection)

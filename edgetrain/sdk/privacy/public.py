@@ -4,12 +4,12 @@ from math import inf
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from edgetrain.arguments.calls import word_for_python
 from edgetrain.errors import UsageError
-from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.privacy.documents import PrivacyDocument
-    from edgetrain.sdk.session import Session
+    from edgetrain.cloud.session import Session
+    from edgetrain.documents.privacy import PrivacyDocument
 
 
 # The decorator rewrites the commands that messages suggest as the corresponding Python calls.
@@ -31,7 +31,7 @@ class Privacy:
         Args:
             task: The task's name or file.
         """
-        from edgetrain.sdk.privacy.budgets import read_privacy
+        from edgetrain.runs.privacy.budgets import read_privacy
 
         return read_privacy(self._session.federation, self._session.resolve_task_name(task))
 
@@ -43,7 +43,7 @@ class Privacy:
             epsilon: The most that all runs on the task's data may spend. None lifts the limit.
             delta: The delta at which the epsilon is computed. By default it stays as it is.
         """
-        from edgetrain.sdk.privacy.budgets import set_budget
+        from edgetrain.runs.privacy.budgets import set_budget
 
         check_budget(epsilon, delta)
         return set_budget(self._session.federation, self._session.resolve_task_name(task), epsilon, delta)
@@ -58,7 +58,7 @@ class Privacy:
             epsilon: The total epsilon of all lost runs, or 0.
             force: Accept a lower figure than the earlier entry.
         """
-        from edgetrain.sdk.privacy.budgets import set_lost_epsilon
+        from edgetrain.runs.privacy.budgets import set_lost_epsilon
 
         if not (isinstance(epsilon, int | float) and 0 <= epsilon < inf):
             raise UsageError(f"the lost epsilon is {epsilon!r}: expected a number from 0")

@@ -1,1 +1,1 @@
-"""Plan, start, follow, compare and report runs and central trainings. `public` and `results` are their Python API."""
+"""The methods of `Deployment` for runs and central trainings, and `Run`, `Training` and `Result`."""

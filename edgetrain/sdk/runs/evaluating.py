@@ -17,27 +17,27 @@ from typing import TYPE_CHECKING, Any, Literal
 from botocore.exceptions import ClientError
 
 from edgetrain import keys
+from edgetrain.arguments.argument_types import LabelledLike, ThresholdsLike
+from edgetrain.cloud.registry import find_model, stage_version
+from edgetrain.cloud.session import Session, format_task_argument
 from edgetrain.common.text.chosen_thresholds import name_chosen_thresholds
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.turnout import describe_missing
 from edgetrain.contracts import Manifest, ProgramPointer, TaskSpec
 from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
+from edgetrain.documents.runs import RunDocument
 from edgetrain.errors import UsageError
 from edgetrain.inputs.tables.grouping import parse_grouping
 from edgetrain.models.evaluation.evaluations import join_evaluations
 from edgetrain.models.evaluation.verdicts import find_rare_class
-from edgetrain.sdk.argument_types import LabelledLike, ThresholdsLike
-from edgetrain.sdk.models.registry import find_model, stage_version
-from edgetrain.sdk.privacy.evaluations import check_evaluation
-from edgetrain.sdk.runs.documents import RunDocument
-from edgetrain.sdk.runs.inputs import WantedRun
-from edgetrain.sdk.runs.planning import describe_masks, site_needs
+from edgetrain.runs.inputs import WantedRun
+from edgetrain.runs.planning import describe_masks, site_needs
+from edgetrain.runs.privacy.evaluations import check_evaluation
+from edgetrain.runs.reachable import check_reachable
+from edgetrain.runs.recorded import start_recorded
+from edgetrain.runs.task_devices import use_task_devices
 from edgetrain.sdk.runs.public import Run
-from edgetrain.sdk.runs.reachable import check_reachable
-from edgetrain.sdk.runs.recorded import start_recorded
-from edgetrain.sdk.runs.task_devices import use_task_devices
-from edgetrain.sdk.session import Session, format_task_argument
 from edgetrain.server.comparison.measuring import read_result
 from edgetrain.server.state.live_version import require_live_version
 from edgetrain.server.state.threshold_versions import read_own_spec
@@ -47,7 +47,7 @@ from edgetrain.storage.failures import code_of
 
 if TYPE_CHECKING:
     from edgetrain.models.runtime.metrics.paired import SourcedAnswers
-    from edgetrain.sdk.models.trained_examples import TrainedExamples
+    from edgetrain.predicting.trained_examples import TrainedExamples
 
 
 def evaluate_versions(
@@ -106,7 +106,7 @@ def evaluate_versions(
         first, *others = map(partial(_evaluate_in_run, session), manifests, places, strict=True)
         return join_evaluations(first, next(iter(others), None))
     # Only measuring on this machine needs this module, so a measurement by a run does not import it.
-    from edgetrain.sdk.models.trained_examples import TrainedExamples
+    from edgetrain.predicting.trained_examples import TrainedExamples
 
     # The examples are labelled as for the first of these, and may also have classes of the others.
     related = _read_specs(session.federation.models, manifests)
@@ -172,9 +172,9 @@ def _evaluate_here(
     name or file as the user gave it, and `related` is the result of `_read_specs`.
     """
     # Only measuring on this machine needs these modules, so a measurement by a run does not import them.
+    from edgetrain.exporting.exports import open_exporter
+    from edgetrain.exporting.onnx_records import store_onnx_check
     from edgetrain.sdk.models.evaluating import evaluate_folder
-    from edgetrain.sdk.models.exports import open_exporter
-    from edgetrain.sdk.models.onnx_records import store_onnx_check
     from edgetrain.tasks.files.loading import is_file
 
     # `file` is the trainer's file if the user has named it. The `exporter` provides a trainer's `model.onnx`; without

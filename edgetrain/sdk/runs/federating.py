@@ -14,14 +14,14 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
+from edgetrain.cloud.session import Session, format_task_argument
 from edgetrain.contracts.estimates import PlanDocument
 from edgetrain.contracts.verdicts import InterfaceChange
 from edgetrain.deployment.naming import DEPLOY_ENDPOINTS
-from edgetrain.sdk.data.importing import note_model
-from edgetrain.sdk.models.comparing import announce_change
-from edgetrain.sdk.privacy.evaluations import check_evaluation
-from edgetrain.sdk.runs.inputs import WantedRun, compose
-from edgetrain.sdk.runs.planning import (
+from edgetrain.importing.imports import note_model
+from edgetrain.operating.versions.comparing import announce_change
+from edgetrain.runs.inputs import WantedRun, compose
+from edgetrain.runs.planning import (
     check_budget,
     describe_masks,
     describe_resumption,
@@ -29,13 +29,13 @@ from edgetrain.sdk.runs.planning import (
     plan,
     site_needs,
 )
+from edgetrain.runs.privacy.evaluations import check_evaluation
+from edgetrain.runs.reachable import check_reachable
+from edgetrain.runs.recorded import start_recorded
+from edgetrain.runs.starting import complete_input
+from edgetrain.runs.task_devices import use_task_devices
+from edgetrain.runs.task_files import build_without_import, check_changes
 from edgetrain.sdk.runs.public import Run
-from edgetrain.sdk.runs.reachable import check_reachable
-from edgetrain.sdk.runs.recorded import start_recorded
-from edgetrain.sdk.runs.starting import complete_input
-from edgetrain.sdk.runs.task_devices import use_task_devices
-from edgetrain.sdk.session import Session, format_task_argument
-from edgetrain.sdk.tasks.task_files import build_without_import, check_changes
 from edgetrain.server.state.run_history import is_resumed
 from edgetrain.server.state.trained_tasks import is_trained
 from edgetrain.server.validation.features import Draft

@@ -8,21 +8,21 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Unpack
 
+from edgetrain.cloud.session import Session, format_task_argument
 from edgetrain.sdk.runs.public import Run, Training
-from edgetrain.sdk.session import Session, format_task_argument
 from edgetrain.server.validation.run_options import RunOptions
 
 if TYPE_CHECKING:
+    from edgetrain.arguments.argument_types import LabelledLike, ThresholdsLike
+    from edgetrain.arguments.keywords import EvaluateOptions
     from edgetrain.contracts.estimates import PlanDocument
     from edgetrain.contracts.evaluations import EvaluationDocument
     from edgetrain.contracts.verdicts import InterfaceChange
-    from edgetrain.sdk.argument_types import LabelledLike, ThresholdsLike
-    from edgetrain.sdk.arguments.keywords import EvaluateOptions
-    from edgetrain.sdk.documents import (
+    from edgetrain.documents.comparison import ComparisonDocument
+    from edgetrain.documents.general import (
         TrainingSummary,
     )
-    from edgetrain.sdk.runs.comparison_documents import ComparisonDocument
-    from edgetrain.sdk.runs.documents import RunSummary, VerifiedRunDocument
+    from edgetrain.documents.runs import RunSummary, VerifiedRunDocument
 
 
 class RunMethods:
@@ -112,7 +112,7 @@ class RunMethods:
             InvalidRunInput: The version's epsilon would not cover the results, and `force` is not set.
             QuorumNotReached: No site or device has measured it.
         """
-        from edgetrain.sdk.arguments.data_options import attach_options
+        from edgetrain.arguments.data_options import attach_options
         from edgetrain.sdk.runs.evaluating import evaluate_versions
 
         where = {"sites": sites, "devices": devices, "secure_aggregation": secure_aggregation}
@@ -126,13 +126,13 @@ class RunMethods:
         Args:
             run_id: The run's id, as `runs` lists it.
         """
-        from edgetrain.sdk.runs.records import find_run
+        from edgetrain.runs.records import find_run
 
         return Run(self._session, find_run(self._session.federation, run_id))
 
     def runs(self) -> "Sequence[RunSummary]":
         """Return all runs, newest first."""
-        from edgetrain.sdk.runs.records import list_runs
+        from edgetrain.runs.records import list_runs
 
         return tuple(list_runs(self._session.federation))
 
@@ -158,7 +158,7 @@ class RunMethods:
             RunNotFound: The run does not exist.
             UsageError: The run has a custom strategy, and there is no copy of it.
         """
-        from edgetrain.sdk.runs.verifying import verify
+        from edgetrain.runs.verifying import verify
 
         return verify(self._session, run_id, noise=noise, allow_code=allow_code)
 
@@ -191,7 +191,7 @@ class RunMethods:
             UsageError: A setting is invalid, the run has no evaluated round, or its data are at sites.
             InvalidRunInput: The data have a privacy budget, or the run is private and `force` is not set.
         """
-        from edgetrain.sdk.runs.comparing import Settings, compare
+        from edgetrain.simulation.comparing import Settings, compare
 
         settings = Settings(large_batch, warm_up_epochs, instance, central_epochs, force)
         federation = self._session.federation
@@ -212,7 +212,7 @@ class RunMethods:
         Raises:
             RunNotFound: A run does not exist.
         """
-        from edgetrain.sdk.runs.reports import is_training, write_page, write_training_page
+        from edgetrain.runs.reports import is_training, write_page, write_training_page
         from edgetrain.server.state.central.jobs import SageMakerJobs
 
         federation = self._session.federation
@@ -237,10 +237,10 @@ class RunMethods:
             InvalidRunInput: A setting is invalid.
             NotDeployed: The deployment has no central training, or is of another release.
         """
-        from edgetrain.sdk.data.importing import note_model
-        from edgetrain.sdk.models.comparing import announce_change
-        from edgetrain.sdk.runs.trainings import connect_trainings, start_training
-        from edgetrain.sdk.tasks.task_files import prepare_job
+        from edgetrain.importing.imports import note_model
+        from edgetrain.operating.versions.comparing import announce_change
+        from edgetrain.runs.task_files import prepare_job
+        from edgetrain.runs.trainings import connect_trainings, start_training
 
         session = self._session
         typed = format_task_argument(task)
@@ -264,7 +264,7 @@ class RunMethods:
         Raises:
             TrainingNotFound: The training does not exist.
         """
-        from edgetrain.sdk.runs.trainings import TrainingExecution, connect_trainings, read_training
+        from edgetrain.runs.trainings import TrainingExecution, connect_trainings, read_training
 
         trainings = connect_trainings(self._session.connection)
         found = read_training(trainings, training_id)
@@ -272,6 +272,6 @@ class RunMethods:
 
     def trainings(self) -> "Sequence[TrainingSummary]":
         """Return all central trainings, newest first."""
-        from edgetrain.sdk.runs.trainings import connect_trainings, list_trainings
+        from edgetrain.runs.trainings import connect_trainings, list_trainings
 
         return tuple(list_trainings(connect_trainings(self._session.connection)))

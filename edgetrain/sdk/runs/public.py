@@ -14,20 +14,20 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
 from edgetrain import keys
+from edgetrain.arguments.calls import word_for_python
 from edgetrain.common.reporter import note_verdict
 from edgetrain.common.text.paths import from_home
 from edgetrain.errors import UsageError
-from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
+    from edgetrain.cloud.session import Session
+    from edgetrain.documents.general import TrainingDocument
+    from edgetrain.documents.runs import RoundDocument, RunDocument
     from edgetrain.errors import EdgetrainError
-    from edgetrain.sdk.documents import TrainingDocument
-    from edgetrain.sdk.models.saving import FormatName
-    from edgetrain.sdk.runs.documents import RoundDocument, RunDocument
-    from edgetrain.sdk.runs.following import RunProgress
+    from edgetrain.exporting.saving import FormatName
+    from edgetrain.runs.following import RunProgress
+    from edgetrain.runs.trainings import TrainingExecution, Trainings
     from edgetrain.sdk.runs.results import Result
-    from edgetrain.sdk.runs.trainings import TrainingExecution, Trainings
-    from edgetrain.sdk.session import Session
     from edgetrain.server.state.starting import StartedRun
 
 
@@ -92,19 +92,19 @@ class Run:
 
         Unlike `wait`, this prints nothing.
         """
-        from edgetrain.sdk.runs.following import RunWatcher, follow_run
+        from edgetrain.runs.following import RunWatcher, follow_run
 
         return follow_run(RunWatcher(self._session.federation, self._started), interval=self._session.poll_interval)
 
     def error(self) -> "EdgetrainError":
         """Return the error that `wait` raises, for a run that has ended without success."""
-        from edgetrain.sdk.runs.following import why_it_failed
+        from edgetrain.runs.following import why_it_failed
 
         return why_it_failed(self._session.federation, self._started)
 
     def read(self) -> "RunDocument":
         """Return the run as it is now: its status, its input and its finished rounds."""
-        from edgetrain.sdk.runs.records import read_run
+        from edgetrain.runs.records import read_run
 
         return read_run(self._session.federation, self.run_id)
 
@@ -114,7 +114,7 @@ class Run:
         Raises:
             UsageError: It has failed, or was stopped before.
         """
-        from edgetrain.sdk.runs.recorded import stop_recorded
+        from edgetrain.runs.recorded import stop_recorded
 
         return stop_recorded(self._session, self.run_id)
 
@@ -125,8 +125,8 @@ class Run:
             rounds: A larger total number of rounds. By default the run keeps its total.
             secure_aggregation: False lets a learner's run that began without masks continue on devices or sites.
         """
-        from edgetrain.sdk.runs.planning import describe_resumption
-        from edgetrain.sdk.runs.recorded import resume_recorded
+        from edgetrain.runs.planning import describe_resumption
+        from edgetrain.runs.recorded import resume_recorded
 
         for sentence in describe_resumption(self._session.federation, self.run_id):
             self._session.reporter.note(sentence)
@@ -135,15 +135,15 @@ class Run:
 
     def _result(self) -> "Result":
         """Download the version that the finished run has published, and return it as a `Result`."""
+        from edgetrain.cloud.registry import find_model, version_file
         from edgetrain.contracts import TaskSpec
+        from edgetrain.exporting.exports import open_exporter
+        from edgetrain.exporting.sources import open_version
         from edgetrain.federated.weights import decode
-        from edgetrain.sdk.models.exports import open_exporter
-        from edgetrain.sdk.models.registry import find_model, version_file
-        from edgetrain.sdk.models.sources import open_version
-        from edgetrain.sdk.runs.personal_models import own_models
-        from edgetrain.sdk.runs.reports import write_page
+        from edgetrain.runs.reports import write_page
         from edgetrain.sdk.runs.results import Result
         from edgetrain.server.state.deleted_versions import refuse_deleted_version
+        from edgetrain.simulation.personal_models import own_models
         from edgetrain.storage.base import read_record, read_verified
 
         federation = self._session.federation
@@ -214,7 +214,7 @@ class Training:
 
         The result has its `status`, the reason for that, and its metrics next to those of the live version.
         """
-        from edgetrain.sdk.runs.trainings import read_training
+        from edgetrain.runs.trainings import read_training
 
         return read_training(self._trainings, self.training_id)
 
@@ -237,9 +237,9 @@ class Training:
         Raises:
             UsageError: The training has published no version; or as `Result.save`.
         """
-        from edgetrain.sdk.models.registry import find_model
-        from edgetrain.sdk.models.saving import Format, save_model
-        from edgetrain.sdk.models.sources import open_version
+        from edgetrain.cloud.registry import find_model
+        from edgetrain.exporting.saving import Format, save_model
+        from edgetrain.exporting.sources import open_version
 
         wanted = Format(format or "files", columns, None if images is None else from_home(images))
         training = self.read()
@@ -257,7 +257,7 @@ class Training:
         Raises:
             EdgetrainError: The training failed. The class is that of its error.
         """
-        from edgetrain.sdk.runs.trainings import ended, follow, parse_epoch
+        from edgetrain.runs.trainings import ended, follow, parse_epoch
 
         reporter = self._session.reporter
         epochs = 0

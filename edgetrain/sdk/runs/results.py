@@ -27,6 +27,8 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import keys
+from edgetrain.arguments.calls import word_for_python
+from edgetrain.arguments.data_options import attach_options
 from edgetrain.common.installation import install_command
 from edgetrain.common.random_state import random_state_kept
 from edgetrain.common.text.paths import from_home
@@ -38,27 +40,25 @@ from edgetrain.contracts.metrics import means_words
 from edgetrain.contracts.personal_choice import Choice
 from edgetrain.contracts.trainers import without_keras
 from edgetrain.contracts.verdicts import Verdict
+from edgetrain.documents.runs import RunDocument
 from edgetrain.errors import ExtraMissing, UsageError
+from edgetrain.exporting.saved_files import HISTORY_FILE, REPORT_FILE
 from edgetrain.federated.weights import encode
 from edgetrain.models.evaluation.assessments import name_main_score
-from edgetrain.sdk.arguments.data_options import attach_options
-from edgetrain.sdk.models.saved_files import HISTORY_FILE, REPORT_FILE
-from edgetrain.sdk.runs.documents import RunDocument
-from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.tasks.base import Task
 
 if TYPE_CHECKING:
     import keras
     from matplotlib.figure import Figure
 
-    from edgetrain.sdk.argument_types import RowsLike, ThresholdsLike
-    from edgetrain.sdk.arguments.keywords import PredictOptions
+    from edgetrain.arguments.argument_types import RowsLike, ThresholdsLike
+    from edgetrain.arguments.keywords import PredictOptions
+    from edgetrain.exporting.exports import Exporter
+    from edgetrain.exporting.model_source import ModelSource
+    from edgetrain.exporting.saving import FormatName
+    from edgetrain.predicting.predictions import Predictions
     from edgetrain.sdk.models.coefficients import CoefficientTable
-    from edgetrain.sdk.models.exports import Exporter
-    from edgetrain.sdk.models.model_source import ModelSource
-    from edgetrain.sdk.models.predictions import Predictions
-    from edgetrain.sdk.models.saving import FormatName
-    from edgetrain.sdk.runs.personal_models import PersonalModels
+    from edgetrain.simulation.personal_models import PersonalModels
 
 
 #: Sentences for the verdict after `for_client`: if the client's model is not the shared one, and if it is.
@@ -141,7 +141,7 @@ class Result:
 
     def _repr_html_(self) -> str:
         """Show it in a notebook."""
-        from edgetrain.sdk.runs.notebook_view import format_result
+        from edgetrain.runs.notebook_view import format_result
 
         verdict = self.verdict
         if self._client is not None and verdict is not None:
@@ -253,7 +253,7 @@ class Result:
             DataNotFound: The client was erased.
         """
         from edgetrain.datasets.owners import client_id
-        from edgetrain.sdk.models.sources import remake_model_file
+        from edgetrain.exporting.sources import remake_model_file
 
         personal = copy(self)
         personal._client = client_id(str(client))
@@ -287,8 +287,8 @@ class Result:
             TaskNotFound: The task is unknown here.
             UsageError: Its model is not the one that was trained.
         """
+        from edgetrain.arguments.tasks import task_named
         from edgetrain.common.quiet import quiet
-        from edgetrain.sdk.arguments.tasks import task_named
 
         if self._spec.trainer is not None:
             raise UsageError(without_keras(self._spec.task))
@@ -341,7 +341,7 @@ class Result:
             UsageError: The model has no such format, the folder cannot be written, or a file of yours is in the way.
             TaskInvalid: A trainer's `export` fails. The other files are saved.
         """
-        from edgetrain.sdk.models.saving import Format, save_model
+        from edgetrain.exporting.saving import Format, save_model
 
         wanted = Format(format or "files", columns, None if images is None else from_home(images))
         source = open_result(self)
@@ -366,7 +366,7 @@ class Result:
             UsageError: The task has no trainer, or the folder cannot be written.
             TaskInvalid: Its `export` fails.
         """
-        from edgetrain.sdk.models.saving import Format, save_model
+        from edgetrain.exporting.saving import Format, save_model
 
         # This only refuses a task without a trainer.
         self._require_exporter()
@@ -387,7 +387,7 @@ class Result:
 
     def _open_source(self) -> "ModelSource":
         """Return the model as `save_model` takes it: the shared one, or after `for_client` that of the client."""
-        from edgetrain.sdk.models.sources import personalize
+        from edgetrain.exporting.sources import personalize
 
         assert self._open_files is not None, "a finished run has a version"  # noqa: S101
         shared = self._open_files()
@@ -413,7 +413,7 @@ class Result:
             **options: The data options of `edgetrain.predict`.
         """
         from edgetrain.common.text.chosen_thresholds import name_chosen_thresholds
-        from edgetrain.sdk.models.answering import predict_from_files
+        from edgetrain.predicting.answering import predict_from_files
 
         rows = attach_options(rows, options)
         if thresholds is not None:
@@ -452,7 +452,7 @@ class Result:
             UsageError: The file cannot be written.
         """
         try:
-            from edgetrain.sdk.runs.history_plot import history_figure
+            from edgetrain.runs.history_plot import history_figure
         except ModuleNotFoundError as error:
             raise ExtraMissing(f"a plot needs {error.name}, which is not installed: {install_command()}") from error
         figure = history_figure(self.history, self._spec.metrics, self.run.run_id, self.client_means)

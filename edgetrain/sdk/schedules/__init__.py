@@ -1,1 +1,1 @@
-"""Schedules that retrain or measure a task unattended."""
+"""`Deployment.schedules`."""

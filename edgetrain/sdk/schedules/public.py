@@ -9,8 +9,8 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Unpack
 
-from edgetrain.sdk.session import Session, format_task_argument
-from edgetrain.sdk.wording.boundary import word_for_python
+from edgetrain.arguments.calls import word_for_python
+from edgetrain.cloud.session import Session, format_task_argument
 from edgetrain.server.validation.run_options import RunOptions
 
 if TYPE_CHECKING:
@@ -74,7 +74,7 @@ class Schedules:
             NotDeployed: The deployment cannot run such a schedule.
         """
         from edgetrain.federated.fleet.stage_plans import parse_stage_plan
-        from edgetrain.sdk.schedules.setting import WantedSchedule, set_schedule
+        from edgetrain.operating.schedules.setting import WantedSchedule, set_schedule
 
         wanted = WantedSchedule(
             # The task stays as it was typed, and is not resolved to its name, because a file has to be built first.
@@ -100,7 +100,7 @@ class Schedules:
             task: The task's name or file. Default: all tasks.
         """
         from edgetrain.contracts.schedules import SchedulesDocument
-        from edgetrain.sdk.schedules.acting import connect_schedules
+        from edgetrain.operating.schedules.acting import connect_schedules
 
         name = None if task is None else self._session.resolve_task_name(task)
         return SchedulesDocument(schedules=tuple(connect_schedules(self._session).entries(datetime.now(UTC), name)))
@@ -117,7 +117,7 @@ class Schedules:
         Raises:
             UsageError: The task has no such schedule, or a new halt or rollback has just paused it.
         """
-        from edgetrain.sdk.schedules.acting import run_now
+        from edgetrain.operating.schedules.acting import run_now
 
         return run_now(self._session, self._session.resolve_task_name(task), is_evaluation=evaluation)
 
@@ -133,7 +133,7 @@ class Schedules:
         Raises:
             UsageError: The task has no such schedule.
         """
-        from edgetrain.sdk.schedules.acting import set_pause
+        from edgetrain.operating.schedules.acting import set_pause
 
         return set_pause(self._session, self._session.resolve_task_name(task), is_evaluation=evaluation, is_paused=True)
 
@@ -147,7 +147,7 @@ class Schedules:
         Raises:
             UsageError: The task has no such schedule.
         """
-        from edgetrain.sdk.schedules.acting import set_pause
+        from edgetrain.operating.schedules.acting import set_pause
 
         return set_pause(
             self._session, self._session.resolve_task_name(task), is_evaluation=evaluation, is_paused=False
@@ -163,6 +163,6 @@ class Schedules:
         Raises:
             UsageError: The task has no such schedule.
         """
-        from edgetrain.sdk.schedules.acting import remove_schedule
+        from edgetrain.operating.schedules.acting import remove_schedule
 
         remove_schedule(self._session, self._session.resolve_task_name(task), is_evaluation=evaluation)

@@ -1,1 +1,1 @@
-"""Federated runs on this machine, without a cloud."""
+"""`edgetrain.simulate`, and the last steps of a simulation, which make and save its `Result`."""

@@ -15,18 +15,18 @@ from pathlib import Path
 from edgetrain.common.reporter import Reporter
 from edgetrain.contracts.baselines import Baselines
 from edgetrain.errors import UsageError
+from edgetrain.exporting.client_folders import name_clients_folder
+from edgetrain.exporting.saved_files import CHOICES_FILE
 from edgetrain.models.evaluation.personal_words import describe_choices
-from edgetrain.sdk.models.client_folders import name_clients_folder
-from edgetrain.sdk.models.saved_files import CHOICES_FILE
 from edgetrain.sdk.runs.results import Result, open_result
-from edgetrain.sdk.simulation.baselines.measuring import FinishedRun, measure_baselines
-from edgetrain.sdk.simulation.kept_files import ClaimedFolder, save_results
-from edgetrain.sdk.simulation.local_step import LocalStep
 from edgetrain.sdk.simulation.notes import list_closing_notes
 from edgetrain.sdk.simulation.outcome import Outcome, ReportPage, keep_client_states, make_result
-from edgetrain.sdk.simulation.preparing import PreparedRun
 from edgetrain.server.reports.baselines import list_lines
 from edgetrain.server.reports.image_files import images_of
+from edgetrain.simulation.baselines.measuring import FinishedRun, measure_baselines
+from edgetrain.simulation.kept_files import ClaimedFolder, save_results
+from edgetrain.simulation.local_step import LocalStep
+from edgetrain.simulation.preparing import PreparedRun
 
 
 def finish_run(

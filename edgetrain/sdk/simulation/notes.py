@@ -14,9 +14,9 @@ from edgetrain.common.text.option_words import option
 from edgetrain.contracts import DataIndex, TaskSpec
 from edgetrain.contracts.metrics import metric_of
 from edgetrain.contracts.verdicts import Verdict
+from edgetrain.importing.tasks.growth_advice import TaskData
 from edgetrain.models.evaluation.stronger_model import GOOD_ACCURACY
 from edgetrain.sdk.runs.results import Result
-from edgetrain.sdk.tasks.growth_advice import TaskData
 from edgetrain.tasks.base import Task
 
 #: The scores that reach 1. A model is weak if one of them is below `GOOD_ACCURACY`.

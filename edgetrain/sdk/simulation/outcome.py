@@ -15,32 +15,32 @@ from functools import partial
 from typing import Final
 
 from edgetrain import keys
+from edgetrain.cloud.registry import version_file
 from edgetrain.common.random_state import random_state_kept
 from edgetrain.common.reporter import Reporter
 from edgetrain.contracts import Manifest, PublishedModel, TaskSpec
 from edgetrain.contracts.baselines import Baselines
 from edgetrain.contracts.results import add_caveats
+from edgetrain.documents.runs import RunDocument
+from edgetrain.exporting.example_hashes import ExampleHashes
+from edgetrain.exporting.exports import Exporter
 from edgetrain.federated.auxiliary_tensors import Tensors
 from edgetrain.federated.weights import decode
 from edgetrain.models.evaluation.onnx_checks import describe_difference
 from edgetrain.models.evaluation.verdicts import append_caveats
-from edgetrain.sdk.models.example_hashes import ExampleHashes
-from edgetrain.sdk.models.exports import Exporter
-from edgetrain.sdk.models.registry import version_file
-from edgetrain.sdk.runs.documents import RunDocument
-from edgetrain.sdk.runs.personal_models import PersonalModels, own_models
-from edgetrain.sdk.runs.records import read_run
+from edgetrain.runs.records import read_run
 from edgetrain.sdk.runs.results import Result
-from edgetrain.sdk.simulation.clients import PROGRAMS
-from edgetrain.sdk.simulation.kept_files import open_simulation
-from edgetrain.sdk.simulation.local_step import LocalStep
-from edgetrain.sdk.simulation.preparing import PreparedRun
-from edgetrain.sdk.simulation.tidying import KeptStates
 from edgetrain.server.history.facts import RunFacts
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports.page import report
 from edgetrain.server.reports.seen_images import ShownInput
 from edgetrain.server.rounds.shared import read_spec
+from edgetrain.simulation.clients import PROGRAMS
+from edgetrain.simulation.kept_files import open_simulation
+from edgetrain.simulation.local_step import LocalStep
+from edgetrain.simulation.personal_models import PersonalModels, own_models
+from edgetrain.simulation.preparing import PreparedRun
+from edgetrain.simulation.tidying import KeptStates
 from edgetrain.storage.base import read_record
 
 WITH_EXAMPLES: Final = "edgetrain simulate ... --report-with-examples FILE"
@@ -175,7 +175,7 @@ def _measure_export(
     """
     if spec.trainer is None:
         return None, ()
-    from edgetrain.sdk.models.onnx_records import measure_on_test_set
+    from edgetrain.exporting.onnx_records import measure_on_test_set
 
     task = run.task
     exporter = Exporter(

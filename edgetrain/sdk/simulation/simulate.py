@@ -12,25 +12,25 @@ from os import PathLike
 from pathlib import Path
 from typing import Any, Literal, Never, Unpack
 
+from edgetrain.arguments.argument_types import DataLike, TaskLike, TestLike
+from edgetrain.arguments.calls import word_for_python
+from edgetrain.arguments.given import gather_arguments, refuse_unnamed, select_arguments
+from edgetrain.arguments.keywords import SimulateOptions
 from edgetrain.common.cores import limited_to
 from edgetrain.common.reporter import Notes, Reporter, choose_reporter
 from edgetrain.contracts.learners import Linear
 from edgetrain.datasets.option_fields import DATA_OPTIONS
+from edgetrain.documents.runs import RoundDocument
 from edgetrain.inputs.base import InputSettings
 from edgetrain.inputs.tables.parsed_files import keep_parsed_files
-from edgetrain.sdk.argument_types import DataLike, TaskLike, TestLike
-from edgetrain.sdk.arguments.given import gather_arguments, refuse_unnamed, select_arguments
-from edgetrain.sdk.arguments.keywords import SimulateOptions
-from edgetrain.sdk.runs.documents import RoundDocument
 from edgetrain.sdk.runs.results import Result
 from edgetrain.sdk.simulation.finishing import finish_run
-from edgetrain.sdk.simulation.kept_files import claim_folder
 from edgetrain.sdk.simulation.outcome import read_outcome
-from edgetrain.sdk.simulation.preparing import prepare_run
-from edgetrain.sdk.simulation.rounds import execute_rounds
-from edgetrain.sdk.simulation.settings import check_effort, check_run_options, choose_kept_folder
-from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.server.validation.combinations import find_network_reason
+from edgetrain.simulation.kept_files import claim_folder
+from edgetrain.simulation.preparing import prepare_run
+from edgetrain.simulation.rounds import execute_rounds
+from edgetrain.simulation.settings import check_effort, check_run_options, choose_kept_folder
 from localcloud.system import allow_many_files
 
 

@@ -1,1 +1,1 @@
-"""Sites: the operator's side (`inviting`, `asking`), and an owner's (`homes`, `checking`, `serving`)."""
+"""`Deployment.sites` for an operator, and `Site` for a data owner."""

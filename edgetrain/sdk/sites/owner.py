@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
 from edgetrain import keys
+from edgetrain.arguments.calls import word_for_python
 from edgetrain.clients.device.http import UrllibHttp
 from edgetrain.clients.shared import layout
 from edgetrain.clients.shared.audit import AuditLog
@@ -29,6 +30,7 @@ from edgetrain.clients.site import membership
 from edgetrain.clients.site.confirming import confirm_spending
 from edgetrain.clients.site.plain_words import SUMS, describe_uncovered
 from edgetrain.clients.site.policy_file import POLICY_FILE, check_addressee, check_current, read_invitation, read_policy
+from edgetrain.cloud.clouds import choose_data_dir
 from edgetrain.common.cores import check_cores
 from edgetrain.common.reporter import Reporter, choose_reporter
 from edgetrain.common.text.option_words import option
@@ -37,10 +39,10 @@ from edgetrain.common.whole_files import save_file
 from edgetrain.contracts import AuditRecord, Invitation, InvitedTask, SitePolicy, SiteStep, TaskSpec
 from edgetrain.contracts.sites.records import ApprovedProgram
 from edgetrain.contracts.tunable import describe_tunable
+from edgetrain.documents.sites import LogEntry, SiteApprovalsDocument, SiteCheckDocument, SiteLogDocument
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused, SiteInvalid, TransientError, UsageError
 from edgetrain.ids import is_id
-from edgetrain.sdk.cloud.clouds import choose_data_dir
-from edgetrain.sdk.sites.approvals import (
+from edgetrain.owners.site.approvals import (
     ShownPrograms,
     check_seen,
     collect_last_programs,
@@ -48,16 +50,14 @@ from edgetrain.sdk.sites.approvals import (
     parse_program_hash,
     read_approvals,
 )
-from edgetrain.sdk.sites.documents import LogEntry, SiteApprovalsDocument, SiteCheckDocument, SiteLogDocument
-from edgetrain.sdk.sites.homes import Home, Server
-from edgetrain.sdk.sites.in_account import InAccount
-from edgetrain.sdk.sites.log import newest_programs, read_log
-from edgetrain.sdk.sites.new_policy import accept_invitation
-from edgetrain.sdk.sites.pinning import add_shares, set_peer
-from edgetrain.sdk.wording.boundary import word_for_python
+from edgetrain.owners.site.homes import Home, Server
+from edgetrain.owners.site.in_account import InAccount
+from edgetrain.owners.site.log import newest_programs, read_log
+from edgetrain.owners.site.new_policy import accept_invitation
+from edgetrain.owners.site.pinning import add_shares, set_peer
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.sites.shared_model import SharedDownload
+    from edgetrain.owners.site.shared_model import SharedDownload
 
 
 @word_for_python(copies_data=False)
@@ -107,7 +107,7 @@ class Site:
                 or are too few for the policy.
         """
         from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
-        from edgetrain.sdk.sites.checking import check_task, find_core_limit, read_allowed_code
+        from edgetrain.owners.site.checking import check_task, find_core_limit, read_allowed_code
 
         newest = {task: self._choose_program_to_check(task) for task in self.policy.tasks}
         programs = {task: offer.program for task, offer in newest.items()}
@@ -199,7 +199,7 @@ class Site:
             SiteInvalid: The site is in an account, has not joined, or runs already.
             DeviceRefused: The operator has removed the site.
         """
-        from edgetrain.sdk.sites.serving import serve
+        from edgetrain.owners.site.serving import serve
 
         check_cores(cores)
         if not isinstance(self._home, Server):
@@ -457,9 +457,9 @@ class Site:
             SiteInvalid: The site has no such model, or the operator does not release it.
             UsageError: `shared` is not needed, or has another model.
         """
-        from edgetrain.sdk.models.saving import Format, save_model
-        from edgetrain.sdk.sites.own_model import save_site_model
-        from edgetrain.sdk.sites.shared_model import find_last_run
+        from edgetrain.exporting.saving import Format, save_model
+        from edgetrain.owners.site.own_model import save_site_model
+        from edgetrain.owners.site.shared_model import find_last_run
 
         if save is not None and path is not None:
             raise UsageError(
@@ -512,7 +512,7 @@ class Site:
 
     def _fetch_shared(self, run_id: str) -> "SharedDownload":
         """Ask the operator for the version of a run. Raises `SiteInvalid` if it does not release that to this site."""
-        from edgetrain.sdk.sites.shared_model import SharedDownload
+        from edgetrain.owners.site.shared_model import SharedDownload
 
         offered = self._home.tell_courier(SiteStep(step="model", policy=self.policy, run_id=run_id)).model
         assert offered is not None, "this step returns it"  # noqa: S101

@@ -18,14 +18,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
 from edgetrain import limits
+from edgetrain.arguments.calls import word_for_python
 from edgetrain.errors import SiteInvalid, TaskNotFound
 from edgetrain.ids import is_id
-from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
+    from edgetrain.cloud.session import Session
     from edgetrain.contracts import Description, Invitation, SiteRow
-    from edgetrain.sdk.session import Session
-    from edgetrain.sdk.sites.documents import SitesDocument
+    from edgetrain.documents.sites import SitesDocument
     from edgetrain.server.state.fleet.devices import DeviceStore
     from edgetrain.server.state.fleet.sites import SiteStore
     from edgetrain.server.state.waiting import WaitingTasks
@@ -75,7 +75,7 @@ class Sites:
             UsageError: An argument is invalid, or a site with this name has joined from another place,
                 or for these tasks.
         """
-        from edgetrain.sdk.sites.inviting import invite
+        from edgetrain.operating.sites.inviting import invite
 
         tasks = task if isinstance(task, Sequence) and not isinstance(task, str) else [task]
         return invite(self._session, name, account, tasks, datetime.now(UTC), epsilon, server=server)
@@ -91,8 +91,8 @@ class Sites:
         Raises:
             TaskNotFound: The task has no program, and is not known here.
         """
-        from edgetrain.sdk.sites.inviting import prepare_task
-        from edgetrain.sdk.sites.need_words import describe_approval
+        from edgetrain.operating.sites.inviting import prepare_task
+        from edgetrain.operating.sites.need_words import describe_approval
 
         name, invited = prepare_task(self._session, task)
         if invited.program is None or invited.spec is None:
@@ -108,8 +108,8 @@ class Sites:
 
     def list(self) -> "SitesDocument":
         """Return the `sites` that have joined, also those that have left."""
-        from edgetrain.sdk.sites.documents import SitesDocument
-        from edgetrain.sdk.sites.inviting import site_store
+        from edgetrain.documents.sites import SitesDocument
+        from edgetrain.operating.sites.inviting import site_store
 
         return SitesDocument(sites=tuple(site_store(self._session).sites()))
 
@@ -124,7 +124,7 @@ class Sites:
         Raises:
             SiteInvalid: No site and no unused invitation has this name.
         """
-        from edgetrain.sdk.fleet.publisher import connect_publisher
+        from edgetrain.cloud.publisher import connect_publisher
         from edgetrain.server.state.fleet.removals import revoke_site
 
         try:
@@ -177,8 +177,8 @@ class Sites:
 
     def _find(self, name: str) -> "tuple[SiteStore, DeviceStore, WaitingTasks, SiteRow]":
         """Return the first arguments of `suspend_site` and `revoke_site` for a site, or raise `SiteInvalid`."""
-        from edgetrain.sdk.fleet.publisher import connect_publisher
-        from edgetrain.sdk.sites.inviting import site_store
+        from edgetrain.cloud.publisher import connect_publisher
+        from edgetrain.operating.sites.inviting import site_store
         from edgetrain.server.state.waiting import StepFunctionsTasks
 
         store = site_store(self._session)
@@ -222,14 +222,14 @@ class Sites:
             SitesFailed: A site has refused, or has not answered.
             UsageError: A column cannot give groups, times or events.
         """
+        from edgetrain.cloud.session import format_task_argument
         from edgetrain.common.text.paths import from_home
         from edgetrain.common.whole_folders import check_folder
         from edgetrain.datasets.tables.descriptions import describe
-        from edgetrain.sdk.session import format_task_argument
-        from edgetrain.sdk.sites.asking import Questions, choose_sites
-        from edgetrain.sdk.sites.description_files import save_description
-        from edgetrain.sdk.sites.inviting import find_keeper, name_to_be, site_store
-        from edgetrain.sdk.sites.tasks import choose_follow_up, list_expected_words
+        from edgetrain.operating.sites.asking import Questions, choose_sites
+        from edgetrain.operating.sites.description_files import save_description
+        from edgetrain.operating.sites.inviting import find_keeper, name_to_be, site_store
+        from edgetrain.operating.sites.tasks import choose_follow_up, list_expected_words
         from edgetrain.server.state.fleet.enrolling import task_for_sites
         from edgetrain.server.state.fleet.sites import region_of, waking
 
@@ -296,8 +296,8 @@ class Sites:
         Raises:
             UsageError: The task exists, or the column cannot be learned.
         """
-        from edgetrain.sdk.session import format_task_argument
-        from edgetrain.sdk.sites.tasks import choose_task_file, write_task
+        from edgetrain.cloud.session import format_task_argument
+        from edgetrain.operating.sites.tasks import choose_task_file, write_task
         from edgetrain.tasks.files.new_task import note_hidden_module
 
         file = choose_task_file(format_task_argument(task))
@@ -337,10 +337,10 @@ class Sites:
         Raises:
             UsageError: The task exists, or the values do not describe the labels and at least one input.
         """
+        from edgetrain.cloud.session import format_task_argument
         from edgetrain.datasets.options import DataOptions
         from edgetrain.datasets.tables.propose import propose_from_bounds
-        from edgetrain.sdk.session import format_task_argument
-        from edgetrain.sdk.sites.tasks import choose_task_file
+        from edgetrain.operating.sites.tasks import choose_task_file
         from edgetrain.tasks.files.new_task import note_hidden_module, write_new
 
         # A single string is passed on whole, because unpacking it would give its characters.

@@ -1,1 +1,1 @@
-"""A deployment's tasks: their names, files, programs and settings."""
+"""`edgetrain.new_task` and `edgetrain.update_task`."""

@@ -10,6 +10,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from edgetrain.arguments.calls import word_for_python
+from edgetrain.arguments.data_options import check_frame_options
 from edgetrain.common.options import suggest_keyword
 from edgetrain.common.reporter import Reporter, choose_reporter
 from edgetrain.common.text.option_groups import DESCRIBING, NEEDING_SAMPLE
@@ -29,8 +31,6 @@ from edgetrain.inputs.base import InputKind
 from edgetrain.inputs.images.spec import IMAGES
 from edgetrain.inputs.registry import KINDS, choose_kind, list_formats
 from edgetrain.inputs.tables.table_files import select_files
-from edgetrain.sdk.arguments.data_options import check_frame_options
-from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.tasks.files.new_task import choose_file, note_hidden_module, write_task
 
 

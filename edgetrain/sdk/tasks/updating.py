@@ -23,6 +23,13 @@ from pathlib import Path
 from typing import Any, Final, Unpack
 
 from edgetrain import limits
+from edgetrain.arguments.calls import word_for_python
+from edgetrain.arguments.data_options import check_frame_options
+from edgetrain.arguments.given import gather_arguments
+from edgetrain.arguments.keywords import UpdateOptions
+from edgetrain.arguments.opening import resolve_file_options
+from edgetrain.arguments.tables import list_frames
+from edgetrain.cloud.session import format_task_argument
 from edgetrain.common.locks import locked
 from edgetrain.common.options import flag, list_texts
 from edgetrain.common.random_state import random_state_kept
@@ -38,19 +45,12 @@ from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.public_values import list_text_columns, parse_classes, parse_public_values
 from edgetrain.datasets.tables.public_columns import list_public_columns
 from edgetrain.datasets.task_editing import TaskFile, count_outputs
+from edgetrain.documents.general import TaskUpdateDocument
 from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
+from edgetrain.importing.tasks.growth_advice import TaskData, describe_edits, describe_growth
+from edgetrain.importing.tasks.proposals import check_learned
 from edgetrain.inputs.tables.columns import Category, Column, Text
 from edgetrain.inputs.tables.survey import REMEMBERED, explain_left_out
-from edgetrain.sdk.arguments.data_options import check_frame_options
-from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.arguments.keywords import UpdateOptions
-from edgetrain.sdk.arguments.opening import resolve_file_options
-from edgetrain.sdk.arguments.tables import list_frames
-from edgetrain.sdk.documents import TaskUpdateDocument
-from edgetrain.sdk.session import format_task_argument
-from edgetrain.sdk.tasks.growth_advice import TaskData, describe_edits, describe_growth
-from edgetrain.sdk.tasks.proposals import check_learned
-from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.tasks.base import Task, advise_generating, columns_of
 from edgetrain.tasks.files.loading import task_of_file
 from edgetrain.tasks.registry import load_task

@@ -1,1 +1,1 @@
-"""Manage people and machine users, and get their tokens. `public` is their Python API."""
+"""`Deployment.users`."""

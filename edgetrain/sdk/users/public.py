@@ -12,14 +12,14 @@ from collections.abc import Collection, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, Literal
 
+from edgetrain.arguments.calls import word_for_python
 from edgetrain.errors import UsageError
-from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
+    from edgetrain.cloud.session import Session
     from edgetrain.contracts.changes import ChangesDocument
-    from edgetrain.sdk.session import Session
-    from edgetrain.sdk.users.documents import InvitedDocument, MachineDocument, ResetDocument, UsersDocument
-    from edgetrain.sdk.users.sign_in import SignIn
+    from edgetrain.documents.users import InvitedDocument, MachineDocument, ResetDocument, UsersDocument
+    from edgetrain.operating.users.sign_in import SignIn
 
 Role = Literal["reviewer", "admin", "operator"]
 
@@ -54,7 +54,7 @@ class Users:
             UsageError: The name is invalid, or a scope is unknown.
             UserExists: The name is taken.
         """
-        from edgetrain.sdk.users.accounts import add_machine
+        from edgetrain.operating.users.accounts import add_machine
 
         return add_machine(self._sign_in, name, _names(scopes))
 
@@ -68,7 +68,7 @@ class Users:
             UserNotFound: No user has this name.
             UsageError: The name belongs to a person.
         """
-        from edgetrain.sdk.users.tokens import fetch_token
+        from edgetrain.operating.users.tokens import fetch_token
 
         return fetch_token(self._session.connection, name)
 
@@ -89,7 +89,7 @@ class Users:
             UsageError: The name, the address, the password or a role is invalid.
             UserExists: The name or the address is taken.
         """
-        from edgetrain.sdk.users.accounts import invite
+        from edgetrain.operating.users.accounts import invite
 
         groups = [_get_role_group(role) for role in _names(roles)]
         return invite(self._sign_in, name, email=email, password=password, groups=groups)
@@ -107,7 +107,7 @@ class Users:
             UserNotFound: No user has this name.
             UsageError: The password is invalid, or the name belongs to a machine user.
         """
-        from edgetrain.sdk.users.accounts import reset_password
+        from edgetrain.operating.users.accounts import reset_password
 
         return reset_password(self._sign_in, name, password)
 
@@ -123,14 +123,14 @@ class Users:
             UserNotFound: No user has this name.
             UsageError: The role is unknown, or the name belongs to a machine user.
         """
-        from edgetrain.sdk.users.accounts import change_group
+        from edgetrain.operating.users.accounts import change_group
 
         group = _get_role_group(role)
         change_group(self._sign_in, name, group, wanted=enabled)
 
     def list(self) -> "UsersDocument":
         """Return the `people` with their roles, and the `machines` with their scopes."""
-        from edgetrain.sdk.users.accounts import list_users
+        from edgetrain.operating.users.accounts import list_users
 
         return list_users(self._sign_in)
 
@@ -143,7 +143,7 @@ class Users:
         Raises:
             UserNotFound: No user has this name.
         """
-        from edgetrain.sdk.users.accounts import remove
+        from edgetrain.operating.users.accounts import remove
 
         remove(self._sign_in, name)
 
@@ -156,7 +156,7 @@ class Users:
         Raises:
             UsageError: `last` is not a positive whole number.
         """
-        from edgetrain.sdk.users.changes import read_changes
+        from edgetrain.cloud.changes import read_changes
         from edgetrain.server.state.changes import ChangeStore
         from edgetrain.storage.rows import TableRows
 
@@ -170,14 +170,14 @@ class Users:
 
         Returns the names of these users.
         """
-        from edgetrain.sdk.users.accounts import sync
+        from edgetrain.operating.users.accounts import sync
 
         return sync(self._sign_in)
 
     @cached_property
     def _sign_in(self) -> "SignIn":
         """The access to the user pool and to the API's authoriser, which is connected at its first use."""
-        from edgetrain.sdk.users.sign_in import connect_sign_in
+        from edgetrain.operating.users.sign_in import connect_sign_in
 
         return connect_sign_in(self._session.connection)
 

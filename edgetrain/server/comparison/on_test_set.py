@@ -1,6 +1,6 @@
 """Measure the live version on a new version's test set, so that a promotion compares both on the same examples.
 
-`measure_both` does that for a run's version and for `sdk/models/comparing.py`, and ScoreModel calls `measure_live`.
+`measure_both` does that for a run's version and for `operating/versions/comparing.py`, and ScoreModel calls `measure_live`.
 Evaluations use the other functions, which serve any version and examples that were stored or labelled for another one.
 Classes and columns are then matched by name.
 

@@ -1,6 +1,6 @@
 """Estimate the time, data transfer and cost of a run before it starts, for `edgetrain plan` and the console.
 
-`sdk/runs/planning.py` and the API's route `plan_run` call `estimate`, which works in three steps:
+`runs/planning.py` and the API's route `plan_run` call `estimate`, which works in three steps:
 
 1. It finds the seconds that a client needs for one example. Recent runs of the same program have recorded that; without
 any, it trains on a few examples here.

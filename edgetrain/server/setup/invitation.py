@@ -1,6 +1,6 @@
 """Give the owner of an e-mail address an account with the operator role, when a deployment is set up.
 
-Both the stack's custom resource (`deployment/handlers/setup_resources.py`) and `edgetrain setup` (`sdk/cloud/setup.py`)
+Both the stack's custom resource (`deployment/handlers/setup_resources.py`) and `edgetrain setup` (`operating/setup/finishing.py`)
 use it, so the same address may be invited many times. Cognito mails the first password, so that no log or output has
 it.
 

@@ -3,7 +3,7 @@
 Publishing must not break a page that is open or loading. So `index.html` is uploaded last, when all files that it names
 are there. The files of the previous build are only tagged at first, and a later publishing deletes them after a week.
 
-`edgetrain web publish` calls this through `sdk/cloud/web_site.py`, and a deployment through its custom resource
+`edgetrain web publish` calls this through `operating/setup/web_site.py`, and a deployment through its custom resource
 (`deployment/handlers/setup_resources.py`). Here *site* means the web app's bucket with its CloudFront distribution, and
 not a federated client. A *bundle* is a built web app, with each file's content by its key, and the *page* is its
 `index.html`.

@@ -1,7 +1,7 @@
 """Delete objects of a round with all their S3 versions, and leave a record of the cause.
 
 There are two causes: ExpireUpdates deletes the updates of old rounds, and `edgetrain data erase` those of one client,
-with all from which they could be computed (`sdk/data/erasure/updates.py`). `runs` is RunsBucket.
+with all from which they could be computed (`operating/erasure/updates.py`). `runs` is RunsBucket.
 """
 
 from collections import defaultdict

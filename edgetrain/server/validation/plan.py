@@ -1,6 +1,6 @@
 """Check a run without starting it, and compute how much of a privacy budget it would take.
 
-A *plan* says in advance whether a run would be accepted. `sdk/runs/planning.py` and the API's route for the console
+A *plan* says in advance whether a run would be accepted. `runs/planning.py` and the API's route for the console
 (`plan_run.py`) call `check_plan`, and add the estimates of time and cost. ReservePrivacy also uses `share_of_run`.
 
 A run's input has two kinds of differential privacy: `privacy` protects whole clients, and `example_privacy` single

@@ -6,7 +6,7 @@ help, the help text, the default in words, the flags if they do not follow from 
 value. Its `field` is the dotted place in the run's input, if that differs from the name.
 
 To add an option, declare it here, and add its field to the run's input (`contracts/run_input.py`).
-`cli/option_tables.py` builds the commands' options from these declarations, and `sdk/runs/inputs.py` builds the run's
+`cli/option_tables.py` builds the commands' options from these declarations, and `runs/inputs.py` builds the run's
 input from the keywords. The module is part of the server because its messages and reports name the options, too
 (`FLAGS`). The defaults here are only words for the help, and set nothing.
 """

@@ -10,8 +10,8 @@ from typing import Any
 
 from edgetrain.clients.site.policy_file import check_current, read_invitation, read_policy
 from edgetrain.contracts import Contract, Invitation, RunInput, SiteData, SitePolicy, TaskPolicy
-from edgetrain.sdk.feedback.access import read_boxes
-from edgetrain.sdk.runs.inputs import compose, read_json_object
+from edgetrain.operating.feedback import read_boxes
+from edgetrain.runs.inputs import compose, read_json_object
 from tests.fuzz.documents import add_fields, encode_text, spoil, write_json, write_spoiled
 from tests.fuzz.files import saved_files, seldom_damaged
 from tests.fuzz.target import Target

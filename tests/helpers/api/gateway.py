@@ -11,9 +11,9 @@ from typing import Any
 from urllib.parse import unquote
 
 from edgetrain import keys
+from edgetrain.cloud.federation import Federation
 from edgetrain.common.telemetry import Measures
 from edgetrain.deployment.handlers.route_entry import Route
-from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.server.api.deadline import Deadline
 from edgetrain.server.api.images.detect_objects import detect_objects
 from edgetrain.server.api.images.get_feedback import get_feedback

@@ -10,7 +10,7 @@ from playwright.sync_api import Page
 from edgetrain import keys
 from edgetrain.cli.demos.photographs import photograph
 from edgetrain.contracts import Feedback, FeedbackStatus
-from edgetrain.sdk.feedback.access import connect_feedback
+from edgetrain.operating.feedback import connect_feedback
 from edgetrain.server.state.central.feedback import FeedbackStore
 from tests.helpers.browser.site import Site
 from tests.helpers.fakes.feedback import waiting_feedback

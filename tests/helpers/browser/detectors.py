@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from edgetrain import keys
+from edgetrain.cloud.registry import find_model
 from edgetrain.contracts import FileEntry
-from edgetrain.sdk.models.registry import find_model
 from edgetrain.server.state.central.endpoints import SageMakerEndpoints
 from edgetrain.server.state.central.promoting import promote
 from edgetrain.server.state.central.promotions import Promotions

@@ -6,8 +6,7 @@ from dataclasses import replace
 import pytest
 
 from edgetrain.clients.device import http, starting
-from edgetrain.sdk.cloud import outputs
-from edgetrain.sdk.fleet import publisher
+from edgetrain.cloud import outputs, publisher
 from tests.helpers.fakes.cores import has_cores
 from tests.helpers.fakes.devices import API, load
 from tests.helpers.fakes.programs import ToyProgram
@@ -21,9 +20,9 @@ def cloud(federation, monkeypatch, tmp_path) -> OpenDeployment:
     has_cores(monkeypatch, 4)
     monkeypatch.setattr(publisher, "connect_publisher", lambda _connection: (made.publisher, made.devices))
     monkeypatch.setattr(outputs, "read_outputs", lambda _client: {"ApiUrl": API})
-    monkeypatch.setattr("edgetrain.sdk.cloud.connection.Connection.client", lambda _connection, _service: None)
+    monkeypatch.setattr("edgetrain.cloud.connection.Connection.client", lambda _connection, _service: None)
     monkeypatch.setattr(
-        "edgetrain.sdk.cloud.federation.connect",
+        "edgetrain.cloud.federation.connect",
         lambda _connection: replace(federation, models=made.versions, devices=made.devices),
     )
     monkeypatch.setattr(http, "UrllibHttp", lambda: made)

@@ -4,7 +4,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
-from edgetrain.sdk.tasks.programs import current_program
+from edgetrain.importing.tasks.programs import current_program
 from edgetrain.tasks.compiler import building
 
 

@@ -9,10 +9,10 @@ from edgetrain.clients.device.api import DeviceApi
 from edgetrain.clients.device.enrolling import join
 from edgetrain.clients.device.http import UrllibHttp
 from edgetrain.clients.device.identity import device_key
+from edgetrain.cloud.publisher import connect_publisher
 from edgetrain.contracts import Availability, TaskSpec, Ticket
 from edgetrain.federated.masking.tallies import encode_tally
 from edgetrain.models.runtime.metrics.tally_parts import counted_mean
-from edgetrain.sdk.fleet.publisher import connect_publisher
 from edgetrain.server.state.fleet.enrolling import enrol
 from localcloud.tests.helpers.waiting import LONG_PAUSE, eventually
 from tests.helpers.cloud.session import Cloud

@@ -7,8 +7,8 @@ from pathlib import Path
 import numpy as np
 from sklearn.datasets import load_digits
 
+from edgetrain.cloud.connection import Connection
 from edgetrain.common.reporter import SILENT
-from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.deployment import Deployment
 from edgetrain.sdk.sites.owner import new_site
 

@@ -9,7 +9,7 @@ from edgetrain import keys
 from edgetrain.clients.device.api import DeviceApi
 from edgetrain.contracts import Availability
 from edgetrain.errors import ApiRefused
-from edgetrain.sdk.data.client_tests import hold_out
+from edgetrain.importing.client_tests import hold_out
 from localcloud.iam.authoriser import Observed
 from localcloud.tests.helpers.waiting import LONG_PAUSE, eventually
 from tests.helpers.cloud.devices import bring_tally, bring_update, read_files

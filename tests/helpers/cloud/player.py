@@ -12,12 +12,12 @@ from typing import Any
 import pytest
 
 from edgetrain import keys
+from edgetrain.cloud.federation import Federation
 from edgetrain.contracts import Cohort, DataIndex
-from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.sdk.data.task_data import import_data
-from edgetrain.sdk.runs.documents import RunDocument
-from edgetrain.sdk.runs.records import read_run
-from edgetrain.sdk.tasks.programs import upload_program
+from edgetrain.documents.runs import RunDocument
+from edgetrain.importing.task_data import import_data
+from edgetrain.importing.tasks.programs import upload_program
+from edgetrain.runs.records import read_run
 from edgetrain.storage.base import read_record
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.partition import Split

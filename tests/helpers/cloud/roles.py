@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import pytest
 
-from edgetrain.sdk.cloud.connection import Connection
+from edgetrain.cloud.connection import Connection
 from localcloud.iam.authoriser import Observed
 from tests.helpers.templates.reading import listed
 

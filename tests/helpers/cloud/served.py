@@ -14,11 +14,11 @@ from typing import Any
 import psutil
 
 from edgetrain import keys
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.outputs import read_outputs
+from edgetrain.cloud.registry import find_model
 from edgetrain.contracts import FileEntry, Manifest
 from edgetrain.deployment import embedded
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.outputs import read_outputs
-from edgetrain.sdk.models.registry import find_model
 from edgetrain.server.state.central.endpoints import SageMakerEndpoints
 from edgetrain.server.state.central.promoting import Promoted, promote
 from edgetrain.server.state.central.promotions import Promotions

@@ -14,12 +14,12 @@ import pytest
 import requests
 
 from edgetrain.cli.cloud import deploy_application
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.federation import Federation, connect
+from edgetrain.cloud.outputs import Outputs, read_stacks
 from edgetrain.deployment import process
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.federation import Federation, connect
-from edgetrain.sdk.cloud.outputs import Outputs, read_stacks
-from edgetrain.sdk.models.pretrained import import_pretrained
-from edgetrain.sdk.users.sign_in import connect_sign_in
+from edgetrain.operating.setup.pretrained import import_pretrained
+from edgetrain.operating.users.sign_in import connect_sign_in
 from localcloud.tests.helpers.deployed_functions import zipped
 from tests.helpers.cloud.copies import copy_deployment
 from tests.helpers.cloud.target import account, in_an_account

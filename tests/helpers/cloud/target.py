@@ -15,11 +15,11 @@ from boto3.session import Session
 from botocore.exceptions import BotoCoreError
 from pydantic import ValidationError
 
+from edgetrain.cloud.clouds import endpoint_of_environment, find_connection
+from edgetrain.cloud.connection import Connection
 from edgetrain.contracts import RunInput
 from edgetrain.deployment.naming import prefix_of
 from edgetrain.errors import UsageError
-from edgetrain.sdk.cloud.clouds import endpoint_of_environment, find_connection
-from edgetrain.sdk.cloud.connection import Connection
 
 TARGET_VARIABLE = "EDGETRAIN_TEST_TARGET"
 SITE_PROFILE_VARIABLE = "EDGETRAIN_TEST_SITE_PROFILE"

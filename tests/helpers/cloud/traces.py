@@ -15,10 +15,10 @@ from pathlib import Path
 import numpy as np
 from PIL import Image
 
+from edgetrain.cloud.connection import Connection
 from edgetrain.datasets.boxes.checks import encode_objects
 from edgetrain.datasets.boxes.images import AnnotatedImage
 from edgetrain.inputs.images.decoding import read_image, resize
-from edgetrain.sdk.cloud.connection import Connection
 
 IMAGE = re.compile(rb"\xff\xd8\xff[\xdb\xe0\xe1]|\x89PNG\r\n")
 BASE64 = re.compile(rb"[A-Za-z0-9+/_-]{64,}")

@@ -1,6 +1,6 @@
 """A device with a policy."""
 
-from edgetrain.sdk.sites.device_policy import terms_of_policy
+from edgetrain.owners.site.device_policy import terms_of_policy
 from edgetrain.sdk.sites.owner import open_site
 from tests.helpers.devices.machines import Client
 from tests.helpers.owners import PROGRAM

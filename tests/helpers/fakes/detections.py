@@ -4,9 +4,9 @@ import json
 
 import numpy as np
 
+from edgetrain.cloud.api_client import DetectionApi
 from edgetrain.common.http import Reply
 from edgetrain.inputs.images.decoding import DecodedImage
-from edgetrain.sdk.detection.api_client import DetectionApi
 
 IMAGE = DecodedImage(np.zeros((30, 40, 3), np.uint8), "image/png")
 

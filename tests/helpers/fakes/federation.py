@@ -6,6 +6,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
 from edgetrain import __version__, keys
+from edgetrain.cloud.federation import Federation
+from edgetrain.cloud.outputs import Outputs
 from edgetrain.contracts import (
     ClientData,
     ClientSettings,
@@ -25,8 +27,6 @@ from edgetrain.contracts import (
     SpentPrivacy,
     UpdateEntry,
 )
-from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.sdk.cloud.outputs import Outputs
 from edgetrain.storage.base import write_record
 from edgetrain.storage.executions import Execution
 from tests.helpers.fakes.stores import MemoryStateTable, MemoryStore, MemoryTickets

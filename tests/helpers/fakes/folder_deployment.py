@@ -2,14 +2,14 @@
 
 from pathlib import Path
 
+from edgetrain.arguments.opening import task_and_data
+from edgetrain.cloud.session import Session
 from edgetrain.common.reporter import Notes
-from edgetrain.sdk.arguments.opening import task_and_data
-from edgetrain.sdk.data.importing import import_task
-from edgetrain.sdk.session import Session
-from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores, program_loaded, start_workers
-from edgetrain.sdk.simulation.federation import wrap_as_federation
+from edgetrain.importing.imports import import_task
 from edgetrain.server.rounds.run_loop import execute_run
 from edgetrain.server.state.memory_state_table import MemoryStateTable
+from edgetrain.simulation.clients import PROGRAMS, SharedStores, folder_stores, program_loaded, start_workers
+from edgetrain.simulation.federation import wrap_as_federation
 
 
 class FolderDeployment:

@@ -14,7 +14,7 @@ from edgetrain.common.accounts import TEMPORARY_PASSWORD_DAYS
 from edgetrain.common.http import Reply
 from edgetrain.common.invitation_mail import SUBJECT, TEMPLATE
 from edgetrain.contracts.scopes import SCOPES
-from edgetrain.sdk.users.sign_in import SignIn
+from edgetrain.operating.users.sign_in import SignIn
 from localcloud.cognito import cognito_apis
 from localcloud.front import Front
 from localcloud.loopback import Loopback

@@ -10,11 +10,11 @@ from onnx import helper, numpy_helper
 from PIL import Image
 
 import edgetrain
+from edgetrain.cloud.session import Session
 from edgetrain.common.reporter import Notes
-from edgetrain.sdk.session import Session
-from edgetrain.sdk.simulation.clients import folder_stores
-from edgetrain.sdk.simulation.federation import wrap_as_federation
 from edgetrain.server.state.memory_state_table import MemoryStateTable
+from edgetrain.simulation.clients import folder_stores
+from edgetrain.simulation.federation import wrap_as_federation
 from tests.helpers.fakes.box_sets import YOLO, thing, voc, write_files
 
 TRAINER = """import numpy as np

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from edgetrain.sdk.simulation.processes import Processes
+from edgetrain.simulation.processes import Processes
 
 
 def _map_here(_pool: Processes, function: Callable[[Any], Any], jobs: Sequence[Any]) -> Iterator[Any]:

@@ -11,7 +11,7 @@ from unittest import mock
 from urllib.parse import parse_qs
 
 from edgetrain.cli.cloud import deploy_application
-from edgetrain.sdk.cloud.connection import Connection
+from edgetrain.cloud.connection import Connection
 from localcloud.functions import Executor, InvocationError, Result
 from localcloud.functions.process import FunctionProcess, Order
 from localcloud.functions.wording import Ending, Outcome

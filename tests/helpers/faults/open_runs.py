@@ -14,10 +14,10 @@ from edgetrain.clients.device.enrolling import join
 from edgetrain.clients.device.http import UrllibHttp
 from edgetrain.clients.device.starting import open_training
 from edgetrain.clients.device.terms import terms_of_options
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.outputs import read_outputs
+from edgetrain.cloud.publisher import connect_publisher
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.outputs import read_outputs
-from edgetrain.sdk.fleet.publisher import connect_publisher
 from edgetrain.server.state.fleet.enrolling import enrol
 from tests.helpers.cloud.session import say
 from tests.helpers.faults.injector import Injector

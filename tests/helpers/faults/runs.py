@@ -6,14 +6,14 @@ from dataclasses import dataclass
 from typing import Any
 
 from edgetrain import keys
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.federation import connect
 from edgetrain.contracts import ClosedRound, Manifest, SealedRound
 from edgetrain.errors import RunNotFound
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.federation import connect
-from edgetrain.sdk.data.client_tests import hold_out
-from edgetrain.sdk.data.task_data import import_data
-from edgetrain.sdk.runs.records import read_run_state
-from edgetrain.sdk.tasks.programs import upload_program
+from edgetrain.importing.client_tests import hold_out
+from edgetrain.importing.task_data import import_data
+from edgetrain.importing.tasks.programs import upload_program
+from edgetrain.runs.records import read_run_state
 from edgetrain.server.rounds.verification.verify_run import verify_run
 from edgetrain.storage.base import read_record
 from edgetrain.storage.executions import Execution

@@ -10,20 +10,20 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from edgetrain import keys
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.federation import connect
 from edgetrain.contracts import Manifest, ServedPointer, TensorSpec
 from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.datasets.boxes.checks import Box
 from edgetrain.datasets.boxes.images import AnnotatedImage, ImageSource
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes, draw_scene
 from edgetrain.errors import TrainingNotFound
+from edgetrain.importing.client_data import import_clients
+from edgetrain.importing.task_data import import_data
 from edgetrain.inputs.images.decoding import read_image, resize
 from edgetrain.models.detection import detections
 from edgetrain.models.runtime.detector import Detector
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.federation import connect
-from edgetrain.sdk.data.client_data import import_clients
-from edgetrain.sdk.data.task_data import import_data
-from edgetrain.sdk.runs.trainings import connect_trainings, read_training
+from edgetrain.runs.trainings import connect_trainings, read_training
 from edgetrain.server.state.central.endpoints import SageMakerEndpoints
 from edgetrain.storage.base import read_digested, read_record
 from edgetrain.storage.executions import Execution

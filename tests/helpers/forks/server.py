@@ -27,8 +27,8 @@ from tests.helpers.project import OURS, ROOT
 
 PRELOADED = (
     *("edgetrain.cli.app", "edgetrain.cli.ending", "edgetrain.cli.display.following", "edgetrain.cli.plain_console"),
-    *("edgetrain.sdk.deployment", "edgetrain.sdk.cloud.setup", "edgetrain.sdk.data.importing"),
-    *("edgetrain.sdk.simulation.simulate", "edgetrain.sdk.runs.federating", "edgetrain.sdk.models.predictions"),
+    *("edgetrain.sdk.deployment", "edgetrain.operating.setup.finishing", "edgetrain.importing.imports"),
+    *("edgetrain.sdk.simulation.simulate", "edgetrain.sdk.runs.federating", "edgetrain.predicting.predictions"),
     *("edgetrain.sdk.device.public", "edgetrain.sdk.sites.owner", "edgetrain.deployment.process"),
 )
 SERVICES = ("cloudformation", "s3", "dynamodb", "stepfunctions", "logs", "lambda", "sts", "cognito-idp", "sagemaker")

@@ -5,8 +5,8 @@ import pytest
 from sklearn.metrics import r2_score
 
 from edgetrain import Predictions
+from edgetrain.documents.runs import RunDocument
 from edgetrain.models.detection.suppression import overlaps
-from edgetrain.sdk.runs.documents import RunDocument
 from tests.helpers.matrix.cells import Cell
 from tests.helpers.matrix.data import CLIENTS
 from tests.helpers.matrix.options import EPSILON

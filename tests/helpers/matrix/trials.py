@@ -15,8 +15,8 @@ import pytest
 
 import edgetrain
 from edgetrain.clients.device.terms import terms_of_options
+from edgetrain.documents.runs import RunDocument
 from edgetrain.errors import RunNotFound
-from edgetrain.sdk.runs.documents import RunDocument
 from edgetrain.tasks.files.trainer_file import code_of
 from tests.helpers.cloud.session import DeployedApi
 from tests.helpers.matrix import checks, owners

@@ -11,14 +11,14 @@ from unittest.mock import patch
 import edgetrain
 from benchmarks.null.kinds import CLIENTS, Figure, Kind
 from benchmarks.null.tasks import format_network
+from edgetrain.arguments.given import gather_arguments
 from edgetrain.clients.device.terms import terms_of_options
+from edgetrain.cloud.registry import find_model
+from edgetrain.cloud.session import Session
+from edgetrain.documents.general import TrainDocument
+from edgetrain.documents.runs import RunDocument
 from edgetrain.models.evaluation.verdicts import verdict_on
-from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.documents import TrainDocument
-from edgetrain.sdk.models.registry import find_model
-from edgetrain.sdk.runs.documents import RunDocument
 from edgetrain.sdk.runs.evaluating import evaluate_versions
-from edgetrain.sdk.session import Session
 from edgetrain.tasks.files.trainer_file import code_of
 from tests.helpers.fakes.folder_deployment import FolderDeployment
 from tests.helpers.matrix import owners

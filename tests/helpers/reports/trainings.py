@@ -24,7 +24,7 @@ from edgetrain.contracts import (
     TrainingRecord,
     WriteTrainingReportRequest,
 )
-from edgetrain.sdk.data.task_data import encode_examples, store_test
+from edgetrain.importing.task_data import encode_examples, store_test
 from edgetrain.server.central.write_training_report import write_training_report
 from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.state.central.jobs import JobUsage

@@ -1,6 +1,6 @@
 """A federation in memory for plans of runs."""
 
-from edgetrain.sdk.cloud.federation import Federation as Deployed
+from edgetrain.cloud.federation import Federation as Deployed
 from tests.helpers.fakes.federation import OUTPUTS, MemoryExecutions
 from tests.helpers.rounds.federation import Federation
 

@@ -9,7 +9,7 @@ from botocore.exceptions import NoCredentialsError
 
 from edgetrain import new_site
 from edgetrain.contracts import Invitation, InvitedTask
-from edgetrain.sdk.sites.in_account import InAccount
+from edgetrain.owners.site.in_account import InAccount
 from tests.helpers.fakes.programs import SPEC
 
 KEEPER = "A" * 87 + "="

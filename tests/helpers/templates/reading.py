@@ -8,7 +8,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from edgetrain.sdk.cloud.outputs import unpack_outputs
+from edgetrain.cloud.outputs import unpack_outputs
 from tests.helpers.project import ROOT
 
 SNAPSHOTS = ROOT / "tests" / "infrastructure" / "snapshots"

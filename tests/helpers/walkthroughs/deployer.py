@@ -11,12 +11,12 @@ from functools import cached_property
 from pathlib import Path
 
 from edgetrain.cli.doctor.account import Wanted, of_the_account
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.federation import connect
+from edgetrain.cloud.findings import Finding
+from edgetrain.cloud.logs import LogReader, choose, log_groups
 from edgetrain.deployment.process import RunningCloud
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.federation import connect
-from edgetrain.sdk.cloud.logs import LogReader, choose, log_groups
-from edgetrain.sdk.doctor.findings import Finding
-from edgetrain.sdk.tasks.programs import upload_program
+from edgetrain.importing.tasks.programs import upload_program
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.registry import get_task
 from tests.helpers.cloud.player import MODEL, TASK, Player

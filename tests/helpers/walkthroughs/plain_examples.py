@@ -24,8 +24,8 @@ from torch.utils.data import DataLoader
 from transformers import AutoModelForCausalLM
 
 import edgetrain
+from edgetrain.cloud.accounts import start_account
 from edgetrain.common.reporter import SILENT
-from edgetrain.sdk.cloud.accounts import start_account
 from edgetrain.sdk.deployment import Deployment
 from edgetrain.sdk.sites.owner import new_site, open_site
 from tests.helpers.cloud.session import Cloud, deployed_cloud, say

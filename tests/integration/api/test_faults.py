@@ -13,7 +13,7 @@ from edgetrain import limits
 from edgetrain.cli.demos.photographs import photograph
 from edgetrain.deployment import process
 from edgetrain.errors import ApiUnavailable
-from edgetrain.sdk.feedback.access import connect_feedback
+from edgetrain.operating.feedback import connect_feedback
 from localcloud.tests.helpers.waiting import LONG_PAUSE, eventually
 from tests.helpers.cloud.devices import enrolled_device
 from tests.helpers.cloud.session import throttled_function

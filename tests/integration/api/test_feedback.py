@@ -7,7 +7,7 @@ import pytest
 import requests
 
 from edgetrain.cli.demos.photographs import photograph
-from edgetrain.sdk.feedback.access import connect_feedback
+from edgetrain.operating.feedback import connect_feedback
 
 TASK = "objects"
 BOX = [3, 0.125, 0.25, 0.5, 0.75]

@@ -14,12 +14,12 @@ from typing import NamedTuple
 import numpy as np
 
 from edgetrain import DataOptions, keys
+from edgetrain.cloud.ticks import invoke_tick
 from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import RunRecord, TaskSpec
 from edgetrain.federated.learners.registry import LEARNERS
 from edgetrain.inputs.declarations import find_kind
 from edgetrain.inputs.registry import KINDS
-from edgetrain.sdk.cloud.ticks import invoke_tick
 from edgetrain.sdk.deployment import Deployment
 from edgetrain.storage.base import read_record
 from tests.helpers import planted

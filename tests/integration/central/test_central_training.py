@@ -11,12 +11,12 @@ import psutil
 import pytest
 
 from edgetrain import keys
+from edgetrain.cloud.registry import find_model
 from edgetrain.contracts import ServedPointer
+from edgetrain.documents.general import TrainingDocument
 from edgetrain.errors import DataNotFound, InvalidRunInput, ModelNotFound, RunInputDiffers, TrainingJobFailed
-from edgetrain.sdk.data.task_data import import_data
-from edgetrain.sdk.documents import TrainingDocument
-from edgetrain.sdk.models.registry import find_model
-from edgetrain.sdk.runs.trainings import Trainings, connect_trainings, ended, follow, parse_epoch, start_training
+from edgetrain.importing.task_data import import_data
+from edgetrain.runs.trainings import Trainings, connect_trainings, ended, follow, parse_epoch, start_training
 from edgetrain.storage.base import read_record
 from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task

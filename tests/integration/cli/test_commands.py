@@ -11,8 +11,8 @@ import pytest
 from jsonschema import validate
 
 from edgetrain.cli.demos import photographs
+from edgetrain.cloud.connection import Connection
 from edgetrain.inputs.images.decoding import read_image
-from edgetrain.sdk.cloud.connection import Connection
 from tests.helpers.cloud.shell import PATIENCE_SECONDS, wait_for
 from tests.helpers.project import ROOT
 

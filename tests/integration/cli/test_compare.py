@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from jsonschema import validate
 
-from edgetrain.sdk.runs.comparison_documents import ComparisonDocument
+from edgetrain.documents.comparison import ComparisonDocument
 from tests.helpers.cloud.shell import Shell
 from tests.helpers.project import ROOT
 

@@ -8,10 +8,10 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import numpy as np
 import pytest
 
+from edgetrain.cloud.api_client import DetectionApi, http_send
 from edgetrain.common import http
 from edgetrain.errors import ApiRefused, ApiUnavailable
 from edgetrain.inputs.images.decoding import DecodedImage
-from edgetrain.sdk.detection.api_client import DetectionApi, http_send
 
 IMAGE = DecodedImage(np.zeros((2, 2, 3), np.uint8), "image/jpeg")
 

@@ -5,8 +5,8 @@ import json
 import pytest
 from botocore.exceptions import ClientError
 
-from edgetrain.sdk.cloud.accounts import connect_account
-from edgetrain.sdk.cloud.connection import Connection
+from edgetrain.cloud.accounts import connect_account
+from edgetrain.cloud.connection import Connection
 from tests.helpers.cloud.shell import Shell, family, left_over
 
 FIRST = "123456789012"

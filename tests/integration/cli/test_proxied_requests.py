@@ -9,8 +9,8 @@ import pytest
 
 from edgetrain.common.http import Connections
 from edgetrain.errors import ApiUnavailable, SignInFailed
-from edgetrain.sdk.users.sign_in import Machine
-from edgetrain.sdk.users.tokens import ask_for_token
+from edgetrain.operating.users.sign_in import Machine
+from edgetrain.operating.users.tokens import ask_for_token
 
 
 @pytest.fixture

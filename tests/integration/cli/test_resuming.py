@@ -3,8 +3,8 @@
 from pathlib import Path
 from typing import Any
 
-from edgetrain.sdk.cloud.clouds import find_connection
-from edgetrain.sdk.cloud.federation import connect
+from edgetrain.cloud.clouds import find_connection
+from edgetrain.cloud.federation import connect
 from tests.helpers.cloud.copies import copy_deployment
 from tests.helpers.cloud.player import Player
 from tests.helpers.cloud.session import Cloud

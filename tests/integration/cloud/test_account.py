@@ -6,9 +6,9 @@ from dataclasses import replace
 import pytest
 from botocore.exceptions import ClientError
 
-from edgetrain.sdk.cloud import retained
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.removal import find_leftovers, list_deployed_stacks, remove
+from edgetrain.cloud import retained
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.removal import find_leftovers, list_deployed_stacks, remove
 from localcloud import process
 from localcloud.tests.helpers.empty_cloud import ROLE
 

@@ -14,18 +14,18 @@ from contextlib import contextmanager
 import pytest
 
 from edgetrain import __version__, keys
+from edgetrain.cloud.logs import DESCRIPTION
+from edgetrain.cloud.ticks import invoke_tick
 from edgetrain.common import row_keys
 from edgetrain.common.reporter import SILENT
 from edgetrain.common.row_keys import DYNAMO_DOCTOR
+from edgetrain.doctor import examination, lease
+from edgetrain.doctor.checks import list_reading_routes
 from edgetrain.errors import TransientError
-from edgetrain.sdk.cloud.logs import DESCRIPTION
-from edgetrain.sdk.cloud.ticks import invoke_tick
+from edgetrain.operating.setup.pretrained import import_pretrained
+from edgetrain.operating.users import accounts
+from edgetrain.operating.users.sign_in import connect_sign_in
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.doctor import examination, lease
-from edgetrain.sdk.doctor.checks import list_reading_routes
-from edgetrain.sdk.models.pretrained import import_pretrained
-from edgetrain.sdk.users import accounts
-from edgetrain.sdk.users.sign_in import connect_sign_in
 from edgetrain.server.api.routes import ROUTES
 from edgetrain.server.api.routes.functions import FUNCTIONS
 from edgetrain.storage.rows import TableRows
@@ -165,7 +165,7 @@ def test_the_next_check_cleans_up_after_a_kill(used, monkeypatch):
 
 def test_crashes_and_throttling_are_named(used, monkeypatch):
     monkeypatch.setattr(examination, "PATIENCE_SECONDS", 0)
-    monkeypatch.setattr("edgetrain.sdk.doctor.diagnosis.LOG_SECONDS", 2)
+    monkeypatch.setattr("edgetrain.doctor.diagnosis.LOG_SECONDS", 2)
     broken = {
         "Rounds": "import lost\n",
         "AggregateTile": "import averages\n",

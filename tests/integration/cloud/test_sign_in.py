@@ -16,9 +16,9 @@ from joserfc import jwt
 from joserfc.jwk import KeySet
 
 from edgetrain.common.accounts import ACCESS_TOKEN_MINUTES
-from edgetrain.sdk.users import accounts as users
-from edgetrain.sdk.users.sign_in import SignIn, connect_sign_in
-from edgetrain.sdk.users.tokens import fetch_token
+from edgetrain.operating.users import accounts as users
+from edgetrain.operating.users.sign_in import SignIn, connect_sign_in
+from edgetrain.operating.users.tokens import fetch_token
 from edgetrain.server.setup.web_site import make_config
 from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.cloud.shell import Shell
@@ -30,7 +30,7 @@ PASSWORD = "Correct-horse-battery-1"
 
 @pytest.fixture(scope="module")
 def outputs(cloud) -> dict[str, str]:
-    from edgetrain.sdk.cloud.outputs import read_outputs
+    from edgetrain.cloud.outputs import read_outputs
 
     return read_outputs(cloud.connection)
 

@@ -16,7 +16,7 @@ import requests
 
 from edgetrain.deployment import process
 from edgetrain.deployment.process import RunningCloud
-from edgetrain.sdk.cloud.web_site import parse_site, read_bundle
+from edgetrain.operating.setup.web_site import parse_site, read_bundle
 from edgetrain.server.setup.web_site import SitePublisher
 from localcloud.place import LOOPBACK
 from localcloud.tests.helpers.cloudfront import site_template

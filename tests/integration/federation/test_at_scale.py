@@ -9,9 +9,9 @@ from statistics import median
 
 import pytest
 
+from edgetrain.cloud.federation import connect
 from edgetrain.common.architectures import this_architecture
 from edgetrain.deployment.naming import PREFIX_VARIABLE, prefix_of
-from edgetrain.sdk.cloud.federation import connect
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports.planning import durations
 from edgetrain.server.rounds.verification.verify_run import verify_run

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from edgetrain.sdk.runs.records import read_run_state
+from edgetrain.runs.records import read_run_state
 from tests.helpers.cloud.player import Player
 
 

@@ -4,8 +4,8 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import EvaluatedRound
+from edgetrain.importing.client_tests import hold_out
 from edgetrain.models.runtime.metrics.evaluation import spread_of
-from edgetrain.sdk.data.client_tests import hold_out
 from edgetrain.storage.base import read_record
 from tests.helpers.cloud.player import TASK, Player
 

@@ -8,7 +8,7 @@ import numpy as np
 from edgetrain import keys
 from edgetrain.contracts import Receipt
 from edgetrain.federated import weights
-from edgetrain.sdk.runs.records import read_run_state
+from edgetrain.runs.records import read_run_state
 from tests.helpers.cloud.player import Player
 
 Once = Callable[[str], str]

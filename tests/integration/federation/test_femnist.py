@@ -12,9 +12,9 @@ from safetensors.numpy import load
 from edgetrain import keys
 from edgetrain.contracts import DataIndex, TaskSpec
 from edgetrain.datasets.arrays.leaf import LeafSource
-from edgetrain.sdk.data.importing import import_task
-from edgetrain.sdk.documents import ImportDocument
-from edgetrain.sdk.runs.documents import RunDocument
+from edgetrain.documents.general import ImportDocument
+from edgetrain.documents.runs import RunDocument
+from edgetrain.importing.imports import import_task
 from edgetrain.storage.base import read_record
 from edgetrain.tasks.registry import get_task
 from tests.helpers.cloud.player import Player

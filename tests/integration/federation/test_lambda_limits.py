@@ -9,8 +9,8 @@ import pytest
 from edgetrain import keys
 from edgetrain.cli.doctor.account import Wanted, of_the_account
 from edgetrain.cli.failures import explained
-from edgetrain.sdk.cloud.outputs import read_outputs
-from edgetrain.sdk.cloud.ticks import invoke_tick
+from edgetrain.cloud.outputs import read_outputs
+from edgetrain.cloud.ticks import invoke_tick
 from localcloud.inactive_functions import TAG
 from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.cloud.player import PATIENCE_SECONDS, Player

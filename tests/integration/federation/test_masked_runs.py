@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from edgetrain.clients.device.api import DeviceApi
-from edgetrain.sdk.runs.documents import RunDocument
+from edgetrain.documents.runs import RunDocument
 from edgetrain.server.rounds.verification.verify_run import verify_run
 from tests.helpers.cloud.devices import bring_update, enrolled_device, next_ticket, read_files
 from tests.helpers.cloud.player import TASK, Player

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from edgetrain.sdk.data.importing import import_task
+from edgetrain.importing.imports import import_task
 from edgetrain.sdk.simulation.simulate import simulate
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.partition import Split

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from edgetrain.sdk.cloud.logs import LogReader, choose, log_groups
-from edgetrain.sdk.runs.documents import RunDocument
+from edgetrain.cloud.logs import LogReader, choose, log_groups
+from edgetrain.documents.runs import RunDocument
 from tests.helpers.cloud.player import PATIENCE_SECONDS, Player
 
 NAMESPACE = "EdgetrainFederated"

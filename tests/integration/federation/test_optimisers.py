@@ -13,8 +13,8 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.sdk.runs.documents import RunDocument, VerifiedRunDocument
-from edgetrain.sdk.runs.strategies import upload_strategy
+from edgetrain.documents.runs import RunDocument, VerifiedRunDocument
+from edgetrain.runs.strategies import upload_strategy
 from tests.helpers.cloud.player import PATIENCE_SECONDS, TASK, Player
 from tests.helpers.forks.commands import forked_edgetrain
 from tests.helpers.project import ROOT

@@ -7,9 +7,9 @@ import pytest
 from botocore.exceptions import ClientError
 
 from edgetrain import keys
-from edgetrain.sdk.data.importing import import_task
-from edgetrain.sdk.privacy.budgets import open_seeds, read_privacy, set_budget
-from edgetrain.sdk.runs.records import stop_run
+from edgetrain.importing.imports import import_task
+from edgetrain.runs.privacy.budgets import open_seeds, read_privacy, set_budget
+from edgetrain.runs.records import stop_run
 from edgetrain.sdk.simulation.simulate import simulate
 from edgetrain.server.rounds.verification.verify_run import verify_run
 from edgetrain.tasks.partition import Split

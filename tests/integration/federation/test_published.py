@@ -7,22 +7,22 @@ import skimage.data
 from ai_edge_litert.interpreter import Interpreter
 
 from edgetrain import keys
+from edgetrain.cloud.registry import find_model
+from edgetrain.cloud.session import Session
 from edgetrain.common.reporter import Notes
 from edgetrain.contracts import Manifest, RunPromotion, ServedPointer, TaskSpec
 from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.datasets.boxes.images import ImageSource
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes
+from edgetrain.exporting.sources import download_model
 from edgetrain.federated import weights
+from edgetrain.importing.imports import import_task
 from edgetrain.inputs.images.decoding import resize
 from edgetrain.models.detection.centres import read_answer
 from edgetrain.models.inference.self_test import load_tested
 from edgetrain.models.runtime.detector import Detector
 from edgetrain.models.runtime.training_program import TrainingProgram
-from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.models.public import Models
-from edgetrain.sdk.models.registry import find_model
-from edgetrain.sdk.models.sources import download_model
-from edgetrain.sdk.session import Session
 from edgetrain.storage.base import read_record
 from edgetrain.tasks.registry import get_task
 from tests.helpers.cloud.live import forget_live_version

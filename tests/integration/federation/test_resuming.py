@@ -13,10 +13,10 @@ import pytest
 
 from edgetrain import limits
 from edgetrain.contracts import STARTED_BY
+from edgetrain.documents.runs import RunDocument
 from edgetrain.errors import RunInputDiffers, UsageError
-from edgetrain.sdk.runs.documents import RunDocument
-from edgetrain.sdk.runs.following import RunWatcher, follow_run
-from edgetrain.sdk.runs.records import read_run_state, stop_run
+from edgetrain.runs.following import RunWatcher, follow_run
+from edgetrain.runs.records import read_run_state, stop_run
 from edgetrain.server.state.run_history import find_row
 from edgetrain.server.state.starting import StartedRun, resume_run, start_or_resume
 from localcloud.tests.helpers.waiting import eventually

@@ -9,8 +9,8 @@ import pytest
 from safetensors.numpy import load
 
 from edgetrain import keys, limits
-from edgetrain.sdk.models.registry import find_model
-from edgetrain.sdk.runs.documents import RoundDocument, RunDocument
+from edgetrain.cloud.registry import find_model
+from edgetrain.documents.runs import RoundDocument, RunDocument
 from edgetrain.sdk.simulation.simulate import simulate
 from edgetrain.tasks.partition import Split
 from tests.helpers.cloud.player import MODEL, TASK, Player
@@ -210,6 +210,6 @@ def test_two_executions_of_one_run_make_one_run(player: Player) -> None:
 
 
 def _models(player: Player) -> list:
-    from edgetrain.sdk.models.registry import list_models
+    from edgetrain.cloud.registry import list_models
 
     return list(list_models(player.federation, "digits"))

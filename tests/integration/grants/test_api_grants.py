@@ -20,6 +20,8 @@ from edgetrain.clients.device.api import DeviceApi
 from edgetrain.clients.device.enrolling import enrol_key
 from edgetrain.clients.device.http import UrllibHttp
 from edgetrain.clients.device.queue import Sighting
+from edgetrain.cloud.publisher import connect_publisher
+from edgetrain.cloud.ticks import invoke_tick
 from edgetrain.common import row_keys
 from edgetrain.common.p256 import new_key
 from edgetrain.common.reporter import SILENT
@@ -36,8 +38,6 @@ from edgetrain.contracts import (
 from edgetrain.contracts.scopes import written
 from edgetrain.datasets.synthetic.scenes import draw_scene
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused, TransientError
-from edgetrain.sdk.cloud.ticks import invoke_tick
-from edgetrain.sdk.fleet.publisher import connect_publisher
 from edgetrain.server.api.devices.get_site_work import FRESH_SECONDS
 from edgetrain.storage.executions import StepFunctionsExecutions
 from localcloud.iam.composed import read_observations

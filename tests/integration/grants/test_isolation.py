@@ -9,7 +9,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.common import row_keys
 from edgetrain.contracts import Cohort
-from edgetrain.sdk.data.client_tests import hold_out
+from edgetrain.importing.client_tests import hold_out
 from edgetrain.storage.base import read_record
 from tests.helpers.cloud.granted import NAME as RUN
 from tests.helpers.cloud.player import TASK, Player

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from edgetrain.cli.demos import photographs
+from edgetrain.cloud.connection import Connection
 from edgetrain.deployment import embedded, process
 from edgetrain.deployment.assembly import MANIFEST
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.models.pretrained import import_pretrained
+from edgetrain.operating.setup.pretrained import import_pretrained
 from localcloud.cloud import SCRATCH
 from tests.helpers.cloud.served import INFERENCE, STORAGE, Served, processes
 from tests.helpers.cloud.session import OWN_ENDPOINTS, say

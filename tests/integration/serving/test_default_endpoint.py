@@ -4,8 +4,8 @@ from pathlib import Path
 
 import edgetrain
 from edgetrain.cli.demos.photographs import photograph
+from edgetrain.cloud.connection import Connection
 from edgetrain.deployment import process
-from edgetrain.sdk.cloud.connection import Connection
 from tests.helpers.cloud.copies import copy_deployment
 
 

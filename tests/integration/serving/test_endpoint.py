@@ -11,11 +11,11 @@ import pytest
 from botocore.exceptions import ClientError
 
 from edgetrain import keys
+from edgetrain.cloud.outputs import read_outputs
 from edgetrain.contracts import ServedPointer
 from edgetrain.contracts.drift import ENDPOINT
 from edgetrain.deployment import embedded, process
 from edgetrain.errors import DeploymentFailed, RequestRefused
-from edgetrain.sdk.cloud.outputs import read_outputs
 from edgetrain.server.state.central.endpoints import SageMakerEndpoints
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.storage.rows import TableRows

@@ -7,7 +7,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from edgetrain import keys, limits
-from edgetrain.sdk.cloud.outputs import read_outputs
+from edgetrain.cloud.outputs import read_outputs
 from tests.fuzz.registry import FINDINGS
 from tests.helpers.cloud.served import processes, under_load
 from tests.helpers.fakes.stores import MemoryStore

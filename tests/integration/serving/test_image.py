@@ -31,7 +31,7 @@ from edgetrain.common.application.artifacts import DOCKERFILE
 from edgetrain.common.archives import unpack
 from edgetrain.contracts import TaskSpec
 from edgetrain.deployment.targets import AWS_PYTHON
-from edgetrain.sdk.models.exported_onnx import make_served_files
+from edgetrain.exporting.exported_onnx import make_served_files
 from localcloud.place import LOOPBACK
 from localcloud.sagemaker.container import free_port
 from localcloud.sagemaker.dockerfile import entry_point, environment, stages

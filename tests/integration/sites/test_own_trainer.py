@@ -15,9 +15,9 @@ from sklearn.datasets import load_digits
 from sklearn.metrics import f1_score
 
 from edgetrain import limits
+from edgetrain.cloud.accounts import start_account
 from edgetrain.common.reporter import SILENT
 from edgetrain.errors import QuorumNotReached
-from edgetrain.sdk.cloud.accounts import start_account
 from edgetrain.sdk.deployment import Deployment
 from edgetrain.sdk.sites.owner import new_site, open_site
 from localcloud.tests.helpers.waiting import eventually

@@ -13,10 +13,10 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.outputs import stack_outputs
 from edgetrain.deployment.naming import SITE_OUTPUT_PREFIX, SITE_STACK, prefix_of
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.outputs import stack_outputs
-from edgetrain.sdk.sites.documents import SiteLogDocument
+from edgetrain.documents.sites import SiteLogDocument
 from edgetrain.sdk.sites.owner import open_site
 from edgetrain.storage.failures import code_of
 from tests.account.second import buckets_of

@@ -7,11 +7,11 @@ from typing import Any
 import pytest
 
 from edgetrain import keys
+from edgetrain.cloud.accounts import start_account
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.outputs import stack_outputs
 from edgetrain.deployment.naming import SITE_OUTPUT_PREFIX, SITE_STACK
-from edgetrain.sdk.cloud.accounts import start_account
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.outputs import stack_outputs
-from edgetrain.sdk.sites.documents import LogEntry
+from edgetrain.documents.sites import LogEntry
 from edgetrain.sdk.sites.owner import Site, open_site
 from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.cloud.digit_sites import FILE, TASK, invited, store_digits

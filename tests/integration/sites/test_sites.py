@@ -20,11 +20,11 @@ import edgetrain
 from benchmarks.speed.sites import as_simulated
 from edgetrain.cli.app import app
 from edgetrain.clients.shared import layout
+from edgetrain.cloud.accounts import connect_account, start_account
+from edgetrain.cloud.connection import Connection
 from edgetrain.datasets.public.hospitals import LABEL, tables
 from edgetrain.errors import DataFileInvalid, PrivacyBudgetSpent, QuorumNotReached, SiteInvalid, SitesFailed
 from edgetrain.federated.privacy.site_budgets import get_metrics_noise
-from edgetrain.sdk.cloud.accounts import connect_account, start_account
-from edgetrain.sdk.cloud.connection import Connection
 from localcloud.place import FIRST, Place
 from tests.helpers.sites.descriptions import assert_true_figures
 from tests.helpers.sites.serving import while_serving

@@ -12,7 +12,7 @@ from edgetrain.cli.demos.photographs import photograph
 from edgetrain.errors import PackageMissing
 from edgetrain.inputs.images.decoding import read_image
 from edgetrain.models.inference.self_test import load_tested
-from edgetrain.sdk.models import converted_detr
+from edgetrain.operating.setup import converted_detr
 from edgetrain.tasks.builtin import objects
 from edgetrain.tasks.pretrained.detr import description as detr
 

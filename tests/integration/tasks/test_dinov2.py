@@ -10,13 +10,13 @@ from safetensors.numpy import load_file
 
 import edgetrain
 from edgetrain import backbones, keys
+from edgetrain.arguments.given import gather_arguments
+from edgetrain.arguments.opening import task_and_data
 from edgetrain.common.reporter import Notes
 from edgetrain.errors import HubUnavailable, UsageError
 from edgetrain.inputs.images.resizing import example_of
 from edgetrain.models.inference.onnx_model import load_onnx_runtime
 from edgetrain.models.runtime.frozen import answers_of
-from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.arguments.opening import task_and_data
 from edgetrain.tasks.builtin.objects import golden_image
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.files.job_archive import job_archive, use_archive

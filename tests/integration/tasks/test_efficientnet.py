@@ -14,18 +14,18 @@ from safetensors.numpy import load_file
 import edgetrain
 from benchmarks.accuracy.image_classes import divide_by_class
 from edgetrain import backbones, keys
+from edgetrain.arguments.given import gather_arguments
+from edgetrain.arguments.opening import task_and_data
 from edgetrain.cli.demos.photographs import PHOTOGRAPHS, photograph
+from edgetrain.cloud.registry import find_model
 from edgetrain.common.reporter import Notes
 from edgetrain.errors import HubUnavailable, UsageError
+from edgetrain.importing.imports import import_task
 from edgetrain.inputs.images.resizing import example_of
-from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.arguments.opening import task_and_data
-from edgetrain.sdk.data.importing import import_task
-from edgetrain.sdk.models.registry import find_model
-from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores, program_loaded, start_workers
-from edgetrain.sdk.simulation.federation import wrap_as_federation
 from edgetrain.server.rounds.run_loop import execute_run
 from edgetrain.server.state.memory_state_table import MemoryStateTable
+from edgetrain.simulation.clients import PROGRAMS, SharedStores, folder_stores, program_loaded, start_workers
+from edgetrain.simulation.federation import wrap_as_federation
 from edgetrain.tasks.builtin.objects import golden_image
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.job_archive import job_archive

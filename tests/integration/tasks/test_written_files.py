@@ -18,9 +18,9 @@ from edgetrain.datasets.public.catalogue import DATASETS
 from edgetrain.datasets.public.files import PublicFiles
 from edgetrain.datasets.public.task_files import public_task_source
 from edgetrain.errors import HubUnavailable
+from edgetrain.importing.tasks.proposals import open_or_generate_task
 from edgetrain.inputs.registry import KINDS
 from edgetrain.models.runtime.frozen import answers_of
-from edgetrain.sdk.tasks.proposals import open_or_generate_task
 from edgetrain.tasks.files.new_task import write_task
 from edgetrain.tasks.pretrained.table import list_networks
 from edgetrain.tasks.registry import get_task, task_names

@@ -11,15 +11,15 @@ import pytest
 
 import edgetrain
 from edgetrain import keys
+from edgetrain.cloud.registry import find_model
+from edgetrain.cloud.session import Session
 from edgetrain.common.reporter import Notes
 from edgetrain.errors import UsageError
 from edgetrain.models.inference.onnx_model import load_onnx_runtime
 from edgetrain.sdk.models.public import Models
-from edgetrain.sdk.models.registry import find_model
-from edgetrain.sdk.session import Session
-from edgetrain.sdk.simulation.clients import folder_stores
-from edgetrain.sdk.simulation.federation import wrap_as_federation
 from edgetrain.server.state.memory_state_table import MemoryStateTable
+from edgetrain.simulation.clients import folder_stores
+from edgetrain.simulation.federation import wrap_as_federation
 from tests.helpers.null.entrances import run_command
 from training_jobs.local import train_locally
 

@@ -12,11 +12,11 @@ import pytest
 import typer.testing
 from typer.testing import CliRunner
 
+import edgetrain.cloud.federation
 import edgetrain.deployment
-import edgetrain.sdk.cloud.federation
 from edgetrain.cli.app import app
+from edgetrain.cloud.federation import Federation
 from edgetrain.errors import CloudAlreadyRunning
-from edgetrain.sdk.cloud.federation import Federation
 from tests.helpers.cli.outcome import Outcome
 from tests.helpers.fakes.federation import memory_federation
 
@@ -113,9 +113,9 @@ def process(monkeypatch: pytest.MonkeyPatch) -> FakeProcess:
 
 @pytest.fixture
 def deployment(monkeypatch: pytest.MonkeyPatch, process: FakeProcess) -> FakeDeployment:
-    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.read_stacks", lambda _: ({}, {}))
-    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.read_outputs", lambda _: {})
-    monkeypatch.setattr("edgetrain.sdk.cloud.deployed_settings.read_settings", lambda *_: {})
+    monkeypatch.setattr("edgetrain.cloud.releases.upgrades.read_stacks", lambda _: ({}, {}))
+    monkeypatch.setattr("edgetrain.cloud.releases.upgrades.read_outputs", lambda _: {})
+    monkeypatch.setattr("edgetrain.cloud.deployed_settings.read_settings", lambda *_: {})
     return _replace(monkeypatch, "embedded", FakeDeployment(process.events))
 
 
@@ -133,7 +133,7 @@ def federation(monkeypatch: pytest.MonkeyPatch, process: FakeProcess, tmp_path: 
     made = memory_federation()
     # This comes first. Imported under the next patch, the module would keep the fake for all later tests.
     monkeypatch.setattr("edgetrain.sdk.connecting.connect_federation", lambda _connection: made)
-    monkeypatch.setattr(edgetrain.sdk.cloud.federation, "connect", lambda _connection: made)
+    monkeypatch.setattr(edgetrain.cloud.federation, "connect", lambda _connection: made)
     return made
 
 

@@ -6,14 +6,14 @@ from types import SimpleNamespace
 
 import pytest
 
+from edgetrain.cloud import federation as federations
+from edgetrain.cloud.changes import name_caller
+from edgetrain.cloud.session import Session
 from edgetrain.common import row_keys
 from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import DeviceRow
 from edgetrain.errors import TransientError
-from edgetrain.sdk.cloud import federation as federations
-from edgetrain.sdk.runs.recorded import resume_recorded, start_recorded, stop_recorded
-from edgetrain.sdk.session import Session
-from edgetrain.sdk.users.changes import name_caller
+from edgetrain.runs.recorded import resume_recorded, start_recorded, stop_recorded
 from tests.helpers.changes import list_changes, list_sentences, open_record
 from tests.helpers.cli.devices import cloud  # noqa: F401
 from tests.helpers.fakes.devices import MemoryTable

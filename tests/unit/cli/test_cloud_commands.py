@@ -7,9 +7,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from edgetrain.cloud import logs, outputs
+from edgetrain.documents import general as documents
 from edgetrain.errors import BuildFailed, DeploymentFailed, NodeMissing, PortInUse
-from edgetrain.sdk import documents
-from edgetrain.sdk.cloud import logs, outputs
 from tests.helpers.fakes.federation import OUTPUTS
 
 FLAT = {
@@ -40,7 +40,7 @@ def _set_up(process, monkeypatch):
         process.events.append(f"set up {cloud.endpoint}")
         return SimpleNamespace(web_url=WEB, coco="skipped")
 
-    monkeypatch.setattr("edgetrain.sdk.cloud.setup.set_up", set_up)
+    monkeypatch.setattr("edgetrain.operating.setup.finishing.set_up", set_up)
 
 
 # --- selecting a cloud
@@ -134,7 +134,7 @@ def test_a_web_app_that_does_not_build_leaves_no_cloud(edgetrain_, process, depl
     def fails(_cloud, _say, *, coco):
         raise BuildFailed("the web app does not build: no")
 
-    monkeypatch.setattr("edgetrain.sdk.cloud.setup.set_up", fails)
+    monkeypatch.setattr("edgetrain.operating.setup.finishing.set_up", fails)
     outcome = edgetrain_("up", "--detach")
     assert (outcome.code, outcome.sentence) == (1, "the web app does not build: no")
     assert process.running == {}

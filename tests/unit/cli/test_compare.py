@@ -7,13 +7,13 @@ import pytest
 from edgetrain.cli.display.comparison_image import draw_comparison
 from edgetrain.cli.display.comparison_table import markdown
 from edgetrain.contracts import StrategySettings
-from edgetrain.sdk.runs.comparison_documents import ComparisonDocument, CurvePoint, WayDocument
+from edgetrain.documents.comparison import ComparisonDocument, CurvePoint, WayDocument
 from tests.helpers.fakes.federation import play
 
 
 @pytest.fixture(autouse=True)
 def _no_pauses(monkeypatch):
-    monkeypatch.setattr("edgetrain.sdk.cloud.clouds.LOCAL_PAUSE", 0.0)
+    monkeypatch.setattr("edgetrain.cloud.clouds.LOCAL_PAUSE", 0.0)
 
 
 def way(name: str, score: float, **more: object) -> WayDocument:

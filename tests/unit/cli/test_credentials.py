@@ -21,7 +21,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from edgetrain.cli import failures
 from edgetrain.cli.doctor.account import check_access
-from edgetrain.sdk.cloud.connection import Connection
+from edgetrain.cloud.connection import Connection
 
 PERSON = "arn:aws:iam::111122223333:user/ada"
 FUTURE = "2999-01-01T00:00:00Z"

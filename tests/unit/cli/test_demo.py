@@ -9,16 +9,16 @@ from xml.etree import ElementTree
 import numpy as np
 import pytest
 
-import edgetrain.sdk.cloud.federation
+import edgetrain.cloud.federation
 from edgetrain import keys
 from edgetrain.cli.demos import central_baseline
 from edgetrain.cli.demos import federation as demo
 from edgetrain.cli.display import plot
+from edgetrain.documents import general as documents
+from edgetrain.documents import runs as run_documents
 from edgetrain.errors import DeploymentFailed
-from edgetrain.sdk import documents
-from edgetrain.sdk.models.predictions import Predictions
-from edgetrain.sdk.runs import documents as run_documents
-from edgetrain.sdk.runs.records import read_run
+from edgetrain.predicting.predictions import Predictions
+from edgetrain.runs.records import read_run
 from edgetrain.tasks.compiler import building
 from tests.helpers.cli.programs import built
 from tests.helpers.fakes.federation import PlayedRun, memory_federation, play
@@ -33,7 +33,7 @@ CENTRAL = documents.TrainDocument(
 class Playing:
     """The fake cloud and run of the demo."""
 
-    federation: edgetrain.sdk.cloud.federation.Federation
+    federation: edgetrain.cloud.federation.Federation
     process: object
     deployment: object
 
@@ -54,11 +54,11 @@ def playing(process, deployment, monkeypatch):
         finally:
             process.events.append("central gone")
 
-    monkeypatch.setattr("edgetrain.sdk.cloud.clouds.LOCAL_PAUSE", 0.0)
+    monkeypatch.setattr("edgetrain.cloud.clouds.LOCAL_PAUSE", 0.0)
     monkeypatch.setattr(central_baseline, "central_training", training)
     monkeypatch.setattr(central_baseline.CentralTraining, "result", lambda _self: CENTRAL)
     monkeypatch.setattr(building, "load_or_build", lambda task, model=None, **_: built(task, model))
-    monkeypatch.setattr(edgetrain.sdk.cloud.federation, "connect", lambda _connection: federation)
+    monkeypatch.setattr(edgetrain.cloud.federation, "connect", lambda _connection: federation)
     answers = Predictions(tuple("0123456789"), np.full((5, 10), 0.91), tuple("31415"), np.arange(5), ())
     monkeypatch.setattr("edgetrain.sdk.models.predicting.predict", lambda _model, _digits: answers)
     made = Playing(federation, process, deployment)

@@ -15,7 +15,7 @@ from edgetrain.cli.demos.photographs import PHOTOGRAPHS
 from edgetrain.common.http import Reply
 from edgetrain.common.installation import install_command
 from edgetrain.errors import DeploymentFailed
-from edgetrain.sdk.models.first_detectors import CocoOutcome
+from edgetrain.operating.setup.first_detectors import CocoOutcome
 
 LABELS = ["Person", "Cat", "Coffee cup", "Coffee cup", "spoon"]
 
@@ -49,21 +49,21 @@ class Playing:
 def playing(process, deployment, monkeypatch):
     made = Playing(process, deployment)
     replaced = {
-        "edgetrain.sdk.cloud.federation.connect": lambda _connection: None,
-        "edgetrain.sdk.models.first_detectors.serve_coco": made.serve_coco,
-        "edgetrain.sdk.models.first_detectors.serve_small_detector": lambda *_: None,
-        "edgetrain.sdk.models.pretrained.import_pretrained": lambda _registry: SimpleNamespace(
+        "edgetrain.cloud.federation.connect": lambda _connection: None,
+        "edgetrain.operating.setup.first_detectors.serve_coco": made.serve_coco,
+        "edgetrain.operating.setup.first_detectors.serve_small_detector": lambda *_: None,
+        "edgetrain.operating.setup.pretrained.import_pretrained": lambda _registry: SimpleNamespace(
             source="npm:x", licence="A"
         ),
-        "edgetrain.sdk.users.sign_in.connect_sign_in": lambda _connection: None,
-        "edgetrain.sdk.users.accounts.invite": lambda _s, name: SimpleNamespace(
+        "edgetrain.operating.users.sign_in.connect_sign_in": lambda _connection: None,
+        "edgetrain.operating.users.accounts.invite": lambda _s, name: SimpleNamespace(
             name=name, password="Made-up-1", web="w"
         ),
-        "edgetrain.sdk.users.accounts.add_machine": lambda *_: None,
-        "edgetrain.sdk.users.tokens.fetch_token": lambda *_: "token",
-        "edgetrain.sdk.cloud.outputs.read_outputs": lambda _client: {"ApiUrl": "http://127.0.0.1:1/api"},
-        "edgetrain.sdk.detection.api_client.http_send": lambda: made.send,
-        "edgetrain.sdk.cloud.web_site.publish_site": lambda *_: SimpleNamespace(url="http://127.0.0.1:2"),
+        "edgetrain.operating.users.accounts.add_machine": lambda *_: None,
+        "edgetrain.operating.users.tokens.fetch_token": lambda *_: "token",
+        "edgetrain.cloud.outputs.read_outputs": lambda _client: {"ApiUrl": "http://127.0.0.1:1/api"},
+        "edgetrain.cloud.api_client.http_send": lambda: made.send,
+        "edgetrain.operating.setup.web_site.publish_site": lambda *_: SimpleNamespace(url="http://127.0.0.1:2"),
         "edgetrain.cli.demos.see.find_browser": lambda: None,
     }
     for name, fake in replaced.items():

@@ -12,13 +12,13 @@ from edgetrain.cli.deploying import steps
 from edgetrain.cli.deploying.plan import make_plan
 from edgetrain.cli.doctor import account, machine, serverless
 from edgetrain.cli.doctor.endpoint_instances import check_instances
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.findings import fail, ok, warn
+from edgetrain.cloud.outputs import Outputs, parse_recorded_settings
 from edgetrain.common.whole_files import write_files
 from edgetrain.deployment.endpoint_updates import EndpointChoice
 from edgetrain.errors import UsageError
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.outputs import Outputs, parse_recorded_settings
-from edgetrain.sdk.doctor.findings import fail, ok, warn
-from edgetrain.sdk.models.first_detectors import CocoOutcome
+from edgetrain.operating.setup.first_detectors import CocoOutcome
 from edgetrain.storage.executions import Execution
 
 EARLIER = {"DataBucket": "d", "ApiUrl": "a", "SharedEndpoint": "s", "ObjectsEndpoint": "o", "DetectionEndpoint": "d"}
@@ -100,8 +100,8 @@ def world(monkeypatch, tmp_path):
     monkeypatch.setenv("AWS_REGION", "eu-west-1")
     monkeypatch.setattr(Connection, "account", "210987654321")
     monkeypatch.setattr(Connection, "client", lambda *_: None)
-    monkeypatch.setattr("edgetrain.sdk.cloud.outputs.read_stacks", lambda _: ({}, {"StateMachineArn": "m"}))
-    monkeypatch.setattr("edgetrain.sdk.cloud.deployed_settings.read_settings", lambda *_: made.last)
+    monkeypatch.setattr("edgetrain.cloud.outputs.read_stacks", lambda _: ({}, {"StateMachineArn": "m"}))
+    monkeypatch.setattr("edgetrain.cloud.deployed_settings.read_settings", lambda *_: made.last)
     monkeypatch.setattr(account, "check_access", lambda _: [])
     monkeypatch.setattr(account, "check_stacks", lambda _: [warn("stacks", "rolled back", "the remedy")])
     monkeypatch.setattr(account, "of_the_account", lambda *_: made.findings)
@@ -171,7 +171,7 @@ def test_it_names_whom_the_alarms_notify(edgetrain_, world, words, last, recipie
 
 
 def test_an_upgrade_is_named_before_the_question(edgetrain_, world, monkeypatch):
-    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.plan_upgrade", lambda _: "from 0.5")
+    monkeypatch.setattr("edgetrain.cloud.releases.upgrades.plan_upgrade", lambda _: "from 0.5")
     assert "Upgrade:       from 0.5" in edgetrain_("deploy").stdout
     assert world.calls == []
     assert edgetrain_("deploy", "--yes").code == 0

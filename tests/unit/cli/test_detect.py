@@ -7,16 +7,16 @@ import numpy as np
 import pytest
 from PIL import Image, ImageDraw, ImageFont
 
-import edgetrain.sdk.cloud.outputs
-import edgetrain.sdk.detection.api_client
-import edgetrain.sdk.users.tokens
+import edgetrain.cloud.api_client
+import edgetrain.cloud.outputs
+import edgetrain.operating.users.tokens
 from edgetrain import keys
+from edgetrain.cloud.session import Session
 from edgetrain.common import cold_start
+from edgetrain.documents.models import DetectedDocument, DetectionsDocument
 from edgetrain.errors import ApiUnavailable, ServiceBusy
 from edgetrain.models.detection import drawing
-from edgetrain.sdk.models.converted_detr import _encode_spec
-from edgetrain.sdk.models.documents import DetectedDocument, DetectionsDocument
-from edgetrain.sdk.session import Session
+from edgetrain.operating.setup.converted_detr import _encode_spec
 from edgetrain.server.state.central.endpoints import EndpointAnswer, not_promoted
 from tests.helpers.fakes.detections import FakeApi
 from tests.helpers.fakes.images import exif, file_of, gradient, jpeg
@@ -29,7 +29,7 @@ CAT = [0, 0.9, 0.25, 0.25, 0.75, 0.75]
 def api(monkeypatch):
     """Replace the API by one that always detects a cat."""
     made = FakeApi((200, [{"prediction": [CAT]}]), (200, {"labels": ["Cat"]}))
-    monkeypatch.setattr(edgetrain.sdk.detection.api_client, "http_send", lambda: made)
+    monkeypatch.setattr(edgetrain.cloud.api_client, "http_send", lambda: made)
     monkeypatch.setenv("EDGETRAIN_TOKEN", "a-token")
     monkeypatch.setenv("EDGETRAIN_API_URL", URL)
     return made
@@ -75,7 +75,7 @@ def test_nothing_found(edgetrain_, api, image):
 
 def test_a_machine_users_token(edgetrain_, api, image, process, tmp_path, monkeypatch):
     process.start(tmp_path / "cloud")
-    monkeypatch.setattr(edgetrain.sdk.users.tokens, "fetch_token", lambda _connection, name: f"of-{name}")
+    monkeypatch.setattr(edgetrain.operating.users.tokens, "fetch_token", lambda _connection, name: f"of-{name}")
     assert edgetrain_("detect", image, "--user", "scanner").code == 0
     assert api.asked[0][2]["Authorization"] == "Bearer of-scanner"
 
@@ -83,10 +83,10 @@ def test_a_machine_users_token(edgetrain_, api, image, process, tmp_path, monkey
 def test_the_deployed_api_is_asked(edgetrain_, api, image, process, tmp_path, monkeypatch):
     monkeypatch.delenv("EDGETRAIN_API_URL")
     process.start(tmp_path / "cloud")
-    monkeypatch.setattr(edgetrain.sdk.cloud.outputs, "read_outputs", lambda _client: {"ApiUrl": "http://here/api"})
+    monkeypatch.setattr(edgetrain.cloud.outputs, "read_outputs", lambda _client: {"ApiUrl": "http://here/api"})
     assert edgetrain_("detect", image).code == 0
     assert api.asked[0][1].startswith("http://here/api/detections")
-    monkeypatch.setattr(edgetrain.sdk.cloud.outputs, "read_outputs", lambda _client: {})
+    monkeypatch.setattr(edgetrain.cloud.outputs, "read_outputs", lambda _client: {})
     outcome = edgetrain_("detect", image, "--json")
     assert (outcome.code, outcome.document["error"]["code"]) == (2, "NotDeployed")
 
@@ -113,7 +113,7 @@ def test_an_api_that_is_away(edgetrain_, api, image, monkeypatch):
     def away(*_asked):
         raise ApiUnavailable("nothing answers")
 
-    monkeypatch.setattr(edgetrain.sdk.detection.api_client, "http_send", lambda: away)
+    monkeypatch.setattr(edgetrain.cloud.api_client, "http_send", lambda: away)
     outcome = edgetrain_("detect", image)
     assert (outcome.code, outcome.sentence) == (1, "nothing answers")
 

@@ -23,10 +23,10 @@ from edgetrain.common.cores import usable_cores
 from edgetrain.common.p256 import public_pem
 from edgetrain.contracts import Availability, CheckIn
 from edgetrain.contracts.drift import ENDPOINT, ReceivedCounts
+from edgetrain.documents import fleet as device_documents
+from edgetrain.documents.models import ModelVersion
 from edgetrain.errors import DataFileInvalid
 from edgetrain.models.inference.made_up_inputs import make_self_test
-from edgetrain.sdk.fleet import documents as device_documents
-from edgetrain.sdk.models.documents import ModelVersion
 from edgetrain.server.operations.watch_fleet import watch_fleet
 from edgetrain.server.state.fleet.tickets import TicketStore
 from tests.helpers.cli.devices import cloud

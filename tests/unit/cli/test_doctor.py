@@ -13,11 +13,11 @@ import pytest
 from botocore.exceptions import ClientError, EndpointConnectionError
 
 from edgetrain.cli.doctor import account, machine
+from edgetrain.cloud.removal import APPLICATION
 from edgetrain.common.application import places
 from edgetrain.common.installation import install_command
+from edgetrain.documents import general as documents
 from edgetrain.errors import UsageError
-from edgetrain.sdk import documents
-from edgetrain.sdk.cloud.removal import APPLICATION
 
 REGION = "eu-central-1"
 TRAINING = {"QuotaName": "ml.m5.xlarge for training job usage", "Value": 15.0}
@@ -308,7 +308,9 @@ def test_operators_without_a_second_factor_are_named(monkeypatch, pool, operator
         admin_get_user=user,
         get_paginator=lambda _: SimpleNamespace(paginate=members),
     )
-    monkeypatch.setattr("edgetrain.sdk.users.sign_in.connect_sign_in", lambda _: SimpleNamespace(idp=idp, pool_id="p"))
+    monkeypatch.setattr(
+        "edgetrain.operating.users.sign_in.connect_sign_in", lambda _: SimpleNamespace(idp=idp, pool_id="p")
+    )
     finding = found(fake_account())["operators"]
     assert finding.level == level
     assert words in finding.found

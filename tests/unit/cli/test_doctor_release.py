@@ -9,12 +9,12 @@ import pytest
 
 from edgetrain import __version__
 from edgetrain.cli.doctor import machine, releases
+from edgetrain.cloud.outputs import require_format
+from edgetrain.cloud.releases.upgrades import finish_upgrade, plan_upgrade
 from edgetrain.common.row_keys import DYNAMO_MIGRATION
 from edgetrain.contracts.migration import MigrationRow
 from edgetrain.errors import DataInvalid, NotDeployed, UsageError
 from edgetrain.migrations.deployment.catalogue import FORMAT, STEPS
-from edgetrain.sdk.cloud.outputs import require_format
-from edgetrain.sdk.releases.upgrades import finish_upgrade, plan_upgrade
 from edgetrain.storage.rows import row_item
 from localcloud.durable import Row, Store
 from tests.helpers.fakes.devices import MemoryTable
@@ -70,7 +70,7 @@ def test_the_doctor_warns_until_each_deployed_stack_is_migrated():
 
 
 def test_setup_migrates_a_restored_table_but_not_for_a_stack_that_is_not_upgraded(monkeypatch):
-    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.S3ObjectStore", lambda *_: MemoryStore())
+    monkeypatch.setattr("edgetrain.cloud.releases.upgrades.S3ObjectStore", lambda *_: MemoryStore())
     account = Account(ApiUrl="url", DataBucket="data", RunsBucket="runs", ModelsBucket="models", **TODAY)
     finish_upgrade(account, print)
     assert [*account.rows[DYNAMO_MIGRATION]] == ["rounds"]
@@ -88,7 +88,7 @@ def test_commands_on_devices_need_todays_format_in_all_stacks():
 
 def test_a_cloud_that_the_earlier_release_has_started_is_not_upgraded_without_a_backup(monkeypatch, tmp_path):
     Store(tmp_path).close()
-    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.find_data_dir", lambda _: tmp_path)
+    monkeypatch.setattr("edgetrain.cloud.releases.upgrades.find_data_dir", lambda _: tmp_path)
     with pytest.raises(UsageError, match="has to be backed up before it changes: run `edgetrain down`"):
         plan_upgrade(Account(Release="0.8.0"))
 
@@ -104,8 +104,10 @@ def test_a_newer_deployment_gets_a_warning_and_is_not_downgraded():
 
 
 def test_up_names_an_upgrade_and_reports_on_it_after_the_deployment(edgetrain_, deployment, monkeypatch):
-    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.plan_upgrade", lambda _: "from 0.3")
-    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.finish_upgrade", lambda *_: deployment.events.append("finish"))
+    monkeypatch.setattr("edgetrain.cloud.releases.upgrades.plan_upgrade", lambda _: "from 0.3")
+    monkeypatch.setattr(
+        "edgetrain.cloud.releases.upgrades.finish_upgrade", lambda *_: deployment.events.append("finish")
+    )
     assert "Upgrading from 0.3." in edgetrain_("up", "--detach", "--no-web").stderr
     steps = [event.split()[0] for event in deployment.events]
     assert steps.index("deploy") < steps.index("finish")

@@ -5,9 +5,9 @@ from dataclasses import replace
 
 import pytest
 
-from edgetrain.sdk.data.task_data import import_data
-from edgetrain.sdk.runs import documents as run_documents
-from edgetrain.sdk.runs import following
+from edgetrain.documents import runs as run_documents
+from edgetrain.importing.task_data import import_data
+from edgetrain.runs import following
 from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.federation import PlayedRun, play
@@ -15,7 +15,7 @@ from tests.helpers.fakes.federation import PlayedRun, play
 
 @pytest.fixture(autouse=True)
 def _no_pauses(monkeypatch):
-    monkeypatch.setattr("edgetrain.sdk.cloud.clouds.LOCAL_PAUSE", 0.0)
+    monkeypatch.setattr("edgetrain.cloud.clouds.LOCAL_PAUSE", 0.0)
 
 
 @pytest.fixture
@@ -81,7 +81,7 @@ def test_an_option_for_devices_is_named_in_a_run_without_them(edgetrain_, succee
 @pytest.mark.parametrize("shared", [None, "shared"])
 def test_promote_says_if_no_endpoint_will_answer(edgetrain_, succeeding, monkeypatch, shared):
     deployed = replace(succeeding, outputs=replace(succeeding.outputs, shared_endpoint=shared))
-    monkeypatch.setattr("edgetrain.sdk.cloud.federation.connect", lambda _connection: deployed)
+    monkeypatch.setattr("edgetrain.cloud.federation.connect", lambda _connection: deployed)
     outcome = edgetrain_("federate", "--task", "digits", "--promote")
     assert (outcome.code, only_input(succeeding)["promote"]) == (0, True)
     assert ("No endpoint will answer" in outcome.stderr) == (shared is None)
@@ -288,7 +288,7 @@ def test_with_devices_all_clients_of_a_small_federation_train(edgetrain_, succee
         return only_input(succeeding)["cohort"]
 
     monkeypatch.setattr("edgetrain.sdk.runs.federating.check_reachable", lambda *_, **how: required.append(how))
-    monkeypatch.setattr("edgetrain.sdk.tasks.task_files.build_without_import", lambda *_, **__: None)
+    monkeypatch.setattr("edgetrain.runs.task_files.build_without_import", lambda *_, **__: None)
     required = []
     assert functions() == {"lambda": 0, "device": 5}, "without data, only devices train"
     assert functions("--detach") == {"lambda": 0, "device": 5}

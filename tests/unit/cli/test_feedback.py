@@ -9,7 +9,7 @@ import pytest
 from jsonschema import validate
 from PIL import Image
 
-import edgetrain.sdk.feedback.access
+import edgetrain.operating.feedback
 from edgetrain import keys
 from edgetrain.cli import cloud
 from edgetrain.errors import ObjectsInvalid, UsageError
@@ -26,7 +26,7 @@ def store(monkeypatch, federation, tmp_path) -> FeedbackStore:
     """Return the feedback store in the cloud of the data directory, with two pending cats. The older one is `b`."""
     monkeypatch.chdir(tmp_path)
     made = FakeFeedback().store
-    monkeypatch.setattr(edgetrain.sdk.feedback.access, "connect_feedback", lambda _connection: made)
+    monkeypatch.setattr(edgetrain.operating.feedback, "connect_feedback", lambda _connection: made)
     for name, sent in (("a", "2026-01-03"), ("b", "2026-01-02")):
         body = jpeg(400, 300)
         sha256 = hashlib.sha256(body).hexdigest()

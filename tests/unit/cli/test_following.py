@@ -10,8 +10,8 @@ from edgetrain.cli.display import following, run_result
 from edgetrain.cli.display.rounds import cells_of, columns_of, line_of
 from edgetrain.common.progress_bars import make_bar
 from edgetrain.contracts import RunInput
-from edgetrain.sdk.runs.following import RunProgress, RunWatcher
-from edgetrain.sdk.runs.records import read_run
+from edgetrain.runs.following import RunProgress, RunWatcher
+from edgetrain.runs.records import read_run
 from edgetrain.server.state.starting import StartedRun
 from tests.helpers.fakes.federation import PlayedRun, memory_federation
 
@@ -179,7 +179,7 @@ def test_a_private_run_on_devices_explains_its_missing_metrics_and_examples(run)
 def test_a_long_wait_looks_up_its_devices_once_and_a_terminal_names_them(run, monkeypatch):
     run.cohort(1)
     lookups = []
-    monkeypatch.setattr("edgetrain.sdk.runs.following.name_awaited_devices", lambda *_: lookups.append(1) or ("west",))
+    monkeypatch.setattr("edgetrain.runs.following.name_awaited_devices", lambda *_: lookups.append(1) or ("west",))
     began = look_at(run).live.started_at
     times = iter([began + 59, *[began + 61] * 3])
     watcher = RunWatcher(run.federation, StartedRun(run.run_id, run.arn), clock=lambda: next(times))

@@ -5,11 +5,11 @@ from dataclasses import replace
 
 import pytest
 
-import edgetrain.sdk.cloud.federation
+import edgetrain.cloud.federation
 from edgetrain import keys
+from edgetrain.cloud.connection import Connection
 from edgetrain.contracts import DetectorSpec, Manifest, ServedPointer
 from edgetrain.models.evaluation.comparison import compare_metrics
-from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.storage.base import find_record
 from edgetrain.tasks.pretrained.detr import description as detr
 from tests.helpers.cli.tiny_detr import MODEL, WEIGHTS, hub
@@ -27,7 +27,7 @@ def served(federation, monkeypatch):
         federation, outputs=replace(federation.outputs, endpoints={"objects": ENDPOINT}, shared_endpoint="shared")
     )
     clients = {"s3": Bucket(federation.models), "sagemaker-runtime": SageMaker()}
-    monkeypatch.setattr(edgetrain.sdk.cloud.federation, "connect", lambda _connection: with_endpoint)
+    monkeypatch.setattr(edgetrain.cloud.federation, "connect", lambda _connection: with_endpoint)
     monkeypatch.setattr("edgetrain.limits.POINTER_SECONDS", 0)
     monkeypatch.setattr(Connection, "client", lambda _self, name: clients[name])
     return with_endpoint
@@ -76,7 +76,7 @@ def test_it_does_not_replace_a_better_live_version(edgetrain_, served, monkeypat
     first = find_record(served.models, keys.model_file("objects", 1, keys.MANIFEST_FILE), Manifest)
     monkeypatch.setattr("edgetrain.server.state.version_interfaces.find_live", lambda *_: first)
     worse = compare_metrics(2, {"ap50": 0.7}, 1, {"ap50": 0.9}, is_same_data=True)
-    monkeypatch.setattr("edgetrain.sdk.models.comparing.compare_on_same_data", lambda *_: worse)
+    monkeypatch.setattr("edgetrain.operating.versions.comparing.compare_on_same_data", lambda *_: worse)
     outcome = edgetrain_(*COMMAND)
     assert (outcome.code, live(served)) == (2, None)
     assert outcome.sentence.endswith("run `edgetrain models promote objects --version 2 --force`")
@@ -91,7 +91,7 @@ def test_the_small_detector_is_not_promoted_by_default(edgetrain_, served):
 @pytest.mark.parametrize("options", [(), (*COMMAND[2:], "--no-promote")], ids=["small", "detr"])
 def test_the_small_detector_becomes_live_on_the_shared_endpoint(edgetrain_, served, monkeypatch, options):
     shared = replace(served, outputs=replace(served.outputs, endpoints={}))
-    monkeypatch.setattr(edgetrain.sdk.cloud.federation, "connect", lambda _connection: shared)
+    monkeypatch.setattr(edgetrain.cloud.federation, "connect", lambda _connection: shared)
     files = {keys.MODEL_FILE: b"small", keys.DETECTOR_FILE: b"{}"}
     monkeypatch.setattr("edgetrain.tasks.builtin.objects.pretrained_files", lambda: files)
     assert edgetrain_("models", "import-pretrained", *options).code == 0
@@ -147,6 +147,6 @@ def test_a_promotion_says_who_can_query_a_model_from_sites(edgetrain_, served):
 def test_nothing_is_promoted_without_the_shared_endpoint(edgetrain_, served, monkeypatch):
     edgetrain_(*COMMAND, "--no-promote")
     without = replace(served, outputs=replace(served.outputs, shared_endpoint=None))
-    monkeypatch.setattr(edgetrain.sdk.cloud.federation, "connect", lambda _connection: without)
+    monkeypatch.setattr(edgetrain.cloud.federation, "connect", lambda _connection: without)
     assert "has no endpoint" in edgetrain_("models", "promote", "objects").sentence
     assert live(served) is None

@@ -9,13 +9,13 @@ import pytest
 import edgetrain
 from edgetrain import keys
 from edgetrain.cli.display import int8
+from edgetrain.cloud.registry import describe_local_files
 from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.datasets.one_client import make_reader_task
 from edgetrain.datasets.opening import FolderOptions, open_folder
-from edgetrain.sdk.data.client_data import import_clients
-from edgetrain.sdk.models import int8_download, int8_images
-from edgetrain.sdk.models.documents import DownloadDocument, Int8Document
-from edgetrain.sdk.models.registry import describe_local_files
+from edgetrain.documents.models import DownloadDocument, Int8Document
+from edgetrain.exporting import int8_download, int8_images
+from edgetrain.importing.client_data import import_clients
 from tests.helpers.cli.devices import cloud  # noqa: F401 (a fixture)
 from tests.helpers.fakes import squares
 from tests.helpers.fakes.devices import API

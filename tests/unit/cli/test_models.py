@@ -5,7 +5,7 @@ import json
 import pytest
 
 from edgetrain import keys
-from edgetrain.sdk.models import documents as model_documents
+from edgetrain.documents import models as model_documents
 from tests.helpers.fakes.federation import play
 
 

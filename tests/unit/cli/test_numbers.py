@@ -9,7 +9,7 @@ import typer
 
 from edgetrain.cli.app import app
 from edgetrain.cli.numbers import parse_percent, share
-from edgetrain.sdk.runs.inputs import parse_target
+from edgetrain.runs.inputs import parse_target
 from tests.helpers.cli.outcome import Outcome
 
 #: Options that take a fraction or a percentage.

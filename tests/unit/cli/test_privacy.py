@@ -5,9 +5,9 @@ import pytest
 from edgetrain import keys
 from edgetrain.contracts import RunShare, TrainingInput, TrainingRecord
 from edgetrain.contracts.estimates import PrivacyPlan
+from edgetrain.documents.privacy import PrivacyDocument
 from edgetrain.errors import InvalidRunInput, UsageError
-from edgetrain.sdk.privacy.documents import PrivacyDocument
-from edgetrain.sdk.runs.comparing import Settings, compare
+from edgetrain.simulation.comparing import Settings, compare
 from edgetrain.storage.base import write_record
 from tests.helpers.fakes.federation import ARN, CREATED, PlayedRun, play
 

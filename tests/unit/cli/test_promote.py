@@ -8,8 +8,8 @@ import pytest
 import edgetrain
 from edgetrain import keys
 from edgetrain.cli import confirming
+from edgetrain.cloud.connection import Connection
 from edgetrain.errors import ChangedMeanwhile, UsageError
-from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.server.comparison.decision import Decision
 from edgetrain.server.state.live_version import read_served_pointer
 from edgetrain.tasks.builtin import objects
@@ -24,7 +24,7 @@ def promote(edgetrain_, federation, monkeypatch):
     """Return a function that runs the command, and returns its exit code and the live version. Version 2 is live."""
     served = replace(federation, outputs=replace(federation.outputs, shared_endpoint="shared"))
     clients = {"s3": Bucket(federation.models), "sagemaker-runtime": SageMaker()}
-    monkeypatch.setattr("edgetrain.sdk.cloud.federation.connect", lambda _connection: served)
+    monkeypatch.setattr("edgetrain.cloud.federation.connect", lambda _connection: served)
     monkeypatch.setattr("edgetrain.limits.POINTER_SECONDS", 0)
     monkeypatch.setattr(Connection, "client", lambda _self, name: clients[name])
     files = {keys.MODEL_FILE: b"model", keys.DETECTOR_FILE: objects.pretrained_files()[keys.DETECTOR_FILE]}

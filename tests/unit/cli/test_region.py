@@ -6,10 +6,10 @@ from typing import Any
 import pytest
 
 import edgetrain
+from edgetrain.cloud import outputs
+from edgetrain.cloud.clouds import find_connection
+from edgetrain.cloud.connection import Connection
 from edgetrain.errors import NotDeployed
-from edgetrain.sdk.cloud import outputs
-from edgetrain.sdk.cloud.clouds import find_connection
-from edgetrain.sdk.cloud.connection import Connection
 
 WHERE = "in account 111122223333, region eu-central-1"
 

@@ -4,9 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from edgetrain.sdk.cloud import removal
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.retained import REMOVERS
+from edgetrain.cloud import removal
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.retained import REMOVERS
 
 
 @pytest.fixture

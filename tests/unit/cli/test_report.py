@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from edgetrain.sdk.cloud.federation import Federation as ClientFederation
+from edgetrain.cloud.federation import Federation as ClientFederation
 from tests.helpers.fakes.federation import OUTPUTS, MemoryExecutions
 from tests.helpers.reports.reading_html import parse
 from tests.helpers.reports.runs import made, publish
@@ -29,7 +29,7 @@ def deployed(monkeypatch):
         MemoryExecutions(),
         is_local=True,
     )
-    monkeypatch.setattr("edgetrain.sdk.session.Session.federation", found)
+    monkeypatch.setattr("edgetrain.cloud.session.Session.federation", found)
     return found
 
 

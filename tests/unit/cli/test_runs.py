@@ -6,8 +6,8 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from edgetrain.sdk.runs import documents as run_documents
-from edgetrain.sdk.runs.records import read_run, stop_run
+from edgetrain.documents import runs as run_documents
+from edgetrain.runs.records import read_run, stop_run
 from edgetrain.sdk.runs.results import Result
 from edgetrain.server.state.starting import resume_run
 from tests.helpers.fakes.federation import PlayedRun, play
@@ -16,7 +16,7 @@ from tests.helpers.fakes.programs import SPEC
 
 @pytest.fixture(autouse=True)
 def _no_pauses(monkeypatch):
-    monkeypatch.setattr("edgetrain.sdk.cloud.clouds.LOCAL_PAUSE", 0.0)
+    monkeypatch.setattr("edgetrain.cloud.clouds.LOCAL_PAUSE", 0.0)
 
 
 @pytest.fixture

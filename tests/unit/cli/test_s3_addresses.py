@@ -9,10 +9,10 @@ import pandas as pd
 import pytest
 
 import edgetrain
+from edgetrain.cloud.connection import Connection
 from edgetrain.common.reporter import Notes
 from edgetrain.contracts import InvitedTask
 from edgetrain.errors import UsageError
-from edgetrain.sdk.cloud.connection import Connection
 from tests.helpers.cli.devices import cloud
 from tests.helpers.fakes.buckets import lake
 from tests.helpers.fakes.coco import write

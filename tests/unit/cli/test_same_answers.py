@@ -12,7 +12,7 @@ from edgetrain import keys
 from edgetrain.common import row_keys
 from edgetrain.contracts import Availability, CheckIn, DeviceReport, DeviceRow, ReportRow
 from edgetrain.contracts.listed.runs import BriefRun
-from edgetrain.sdk.runs.trainings import Trainings
+from edgetrain.runs.trainings import Trainings
 from edgetrain.server.api.fleet.list_fleet import list_devices
 from edgetrain.server.api.fleet.members import Fleet
 from edgetrain.server.api.http import utc
@@ -48,7 +48,7 @@ def api(federation, cloud, monkeypatch):
     monkeypatch.setattr(made, "routes", lambda routes=made.routes: routes() | more)
     outputs = replace(OUTPUTS, endpoints={"objects": "endpoint"}, shared_endpoint="shared")
     whole = replace(federation, outputs=outputs, models=cloud.versions, devices=cloud.devices)
-    monkeypatch.setattr("edgetrain.sdk.cloud.federation.connect", lambda _connection: whole)
+    monkeypatch.setattr("edgetrain.cloud.federation.connect", lambda _connection: whole)
     monkeypatch.setattr("edgetrain.sdk.connecting.connect_federation", lambda _connection: whole)
     return made
 
@@ -107,7 +107,7 @@ def test_trainings(edgetrain_, api, monkeypatch, execution, status):
     stores = (promoted() if status == "PROMOTED" else begun()).stores
     executions = MemoryExecutions({TRAINING_ARN: Execution(TRAINING_ARN, execution)} if execution else {})
     trainings = Trainings(stores.runs, executions, SimpleNamespace(), stores.data)
-    monkeypatch.setattr("edgetrain.sdk.runs.trainings.connect_trainings", lambda _: trainings)
+    monkeypatch.setattr("edgetrain.runs.trainings.connect_trainings", lambda _: trainings)
     watched = list_trainings.Trainings(stores.runs, executions.describe)
     api.more["GET /trainings"] = partial(list_trainings.list_trainings, watched)
     (printed,) = list_both(edgetrain_, "trainings", lambda deployment: deployment.trainings())

@@ -15,9 +15,9 @@ from keras import layers
 import edgetrain
 from edgetrain import keys
 from edgetrain.errors import UsageError
+from edgetrain.exporting.saved_files import RECORD_FILE
 from edgetrain.models.inference.onnx_model import load_onnx_runtime
 from edgetrain.sdk.models.public import Models
-from edgetrain.sdk.models.saved_files import RECORD_FILE
 from edgetrain.tasks.export import architectures
 from tests.helpers.fakes.trainers import session_of
 

@@ -18,10 +18,10 @@ from edgetrain.errors import UsageError
 from edgetrain.inputs.tables import text_rows
 from edgetrain.models.runtime import row_batches
 from edgetrain.models.runtime.frozen_model import FrozenModel
-from edgetrain.sdk.models.answering import predict_in_batches
-from edgetrain.sdk.runs.shown_rounds import is_round_shown
-from edgetrain.sdk.simulation import joined_sums, kept_files
-from edgetrain.sdk.simulation.baselines import measuring, rows
+from edgetrain.predicting.answering import predict_in_batches
+from edgetrain.runs.shown_rounds import is_round_shown
+from edgetrain.simulation import joined_sums, kept_files
+from edgetrain.simulation.baselines import measuring, rows
 from tests.helpers.advice import read_next
 from tests.helpers.fakes.reading import MEAN, numbers_in
 
@@ -92,13 +92,13 @@ def test_joined_rows_give_the_model_and_the_baselines_of_single_updates(monkeypa
     monkeypatch.setattr(joined_sums, "GROUP_INPUTS", 1000)  # one client is divided, and two are joined
     monkeypatch.setattr(joined_sums, "MIN_GROUP_ROWS", 1)
     with monkeypatch.context() as patched:
-        patched.setattr("edgetrain.sdk.simulation.clients.Processes.map", None)
-        patched.setattr("edgetrain.sdk.simulation.baselines.training.SideRuns.federate", None)
+        patched.setattr("edgetrain.simulation.clients.Processes.map", None)
+        patched.setattr("edgetrain.simulation.baselines.training.SideRuns.federate", None)
         joined = simulate(baselines=None)
     monkeypatch.setattr(measuring.FinishedRun, "is_pooled", False)
-    monkeypatch.setattr("edgetrain.sdk.simulation.preparing.MAX_SILENT_BYTES", 0)
+    monkeypatch.setattr("edgetrain.simulation.preparing.MAX_SILENT_BYTES", 0)
     monkeypatch.setattr(
-        "edgetrain.sdk.simulation.preparing.estimate_kept_bytes", lambda run: 1000 * kept_files.estimate_kept_bytes(run)
+        "edgetrain.simulation.preparing.estimate_kept_bytes", lambda run: 1000 * kept_files.estimate_kept_bytes(run)
     )
     notes = []
     single = simulate(
@@ -207,7 +207,7 @@ def test_a_long_table_is_streamed_with_the_answers_of_single_rows(monkeypatch):
     simulate(save="trial")
     Path("new.csv").write_text(Path("soil.csv").read_text().replace("loam", "peat"))
     expected = edgetrain.predict("trial", "new.csv")
-    monkeypatch.setattr("edgetrain.sdk.models.inputs.MAX_WHOLE_BYTES", 0)
+    monkeypatch.setattr("edgetrain.predicting.inputs.MAX_WHOLE_BYTES", 0)
     monkeypatch.setattr(text_rows, "PIECE_CHARACTERS", 16_000)
     monkeypatch.setattr(row_batches, "MIN_ROWS", 1)
     calls = []

@@ -13,14 +13,14 @@ import pytest
 
 import edgetrain
 from edgetrain import keys
+from edgetrain.cloud.registry import describe_local_files, find_model
 from edgetrain.common.whole_files import write_files
 from edgetrain.contracts import Manifest
 from edgetrain.errors import InvalidRunInput, SelfTestFailed, UsageError
+from edgetrain.exporting import saving
+from edgetrain.exporting.saved_files import RECORD_FILE
 from edgetrain.models.evaluation.verdicts import SIMULATED, UNCHARGED
-from edgetrain.sdk.models import saving
 from edgetrain.sdk.models.public import Models
-from edgetrain.sdk.models.registry import describe_local_files, find_model
-from edgetrain.sdk.models.saved_files import RECORD_FILE
 from edgetrain.sdk.runs.results import open_result
 from edgetrain.server.state.version_access import reveals_owners_data
 from tests.helpers.disk_steps import read_visible

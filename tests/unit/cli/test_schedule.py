@@ -6,11 +6,11 @@ from datetime import UTC, datetime
 import pytest
 
 from edgetrain import keys
+from edgetrain.cloud.connection import Connection
 from edgetrain.deployment.naming import FORMAT_OUTPUTS
 from edgetrain.deployment.restored_copies import STAMP_TIME, warn_if_restored
 from edgetrain.migrations.deployment.catalogue import FORMAT
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.schedules import acting, setting
+from edgetrain.operating.schedules import acting, setting
 from edgetrain.server.operations.run_schedules import run_schedules
 from edgetrain.server.state.schedule_changes import pause_schedule
 from edgetrain.server.state.schedules import is_rollout_allowed
@@ -28,8 +28,8 @@ def cloud(federation, monkeypatch):
     cloud.now = datetime.now(UTC)
     names = ("data", "runs", "models", "state_table", "tickets", "executions", "sites", "devices")
     made = replace(federation, **{name: getattr(cloud, name) for name in names})
-    monkeypatch.setattr("edgetrain.sdk.cloud.federation.connect", lambda _: made)
-    monkeypatch.setattr("edgetrain.sdk.cloud.connection.Connection.client", lambda *_: cloud.table)
+    monkeypatch.setattr("edgetrain.cloud.federation.connect", lambda _: made)
+    monkeypatch.setattr("edgetrain.cloud.connection.Connection.client", lambda *_: cloud.table)
     monkeypatch.setattr(acting, "StepFunctionsExecutions", lambda *_: cloud.executions)
     monkeypatch.setattr(acting, "invoke_tick", lambda _, __, event: run_schedules(cloud.edge, event, cloud.now))
     monkeypatch.setattr(setting, "prepare_job", lambda _, task, __: task)

@@ -4,14 +4,14 @@ from dataclasses import replace
 
 import pytest
 
-import edgetrain.sdk.cloud.federation
+import edgetrain.cloud.federation
 from edgetrain import keys
+from edgetrain.cloud.registry import list_models
+from edgetrain.documents.general import SetupDocument
 from edgetrain.errors import BuildFailed
-from edgetrain.sdk.cloud import setup
-from edgetrain.sdk.documents import SetupDocument
-from edgetrain.sdk.models.registry import list_models
-from edgetrain.sdk.tasks.programs import upload_program
-from edgetrain.sdk.users import accounts as users
+from edgetrain.importing.tasks.programs import upload_program
+from edgetrain.operating.setup import finishing as setup
+from edgetrain.operating.users import accounts as users
 from edgetrain.server.state.current_task import find_index
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.tasks.builtin.digits import Digits
@@ -39,7 +39,7 @@ def sign_in(pools, monkeypatch):
 @pytest.fixture
 def only_federated(federation, monkeypatch):
     monkeypatch.setattr(setup, "connect", lambda _connection: federation)
-    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.read_stacks", lambda _connection: ({}, {}))
+    monkeypatch.setattr("edgetrain.cloud.releases.upgrades.read_stacks", lambda _connection: ({}, {}))
     monkeypatch.setattr(
         setup, "read_stacks", lambda _connection: ({"EdgetrainStorage": "", "EdgetrainObservability": ""}, {})
     )
@@ -50,9 +50,9 @@ def only_federated(federation, monkeypatch):
 def deployed(federation, monkeypatch):
     """Return a federation with an endpoint and a web site."""
     made = replace(federation, outputs=replace(federation.outputs, web_url=WEB, endpoints={"objects": "endpoint"}))
-    for module in (setup, edgetrain.sdk.cloud.federation):
+    for module in (setup, edgetrain.cloud.federation):
         monkeypatch.setattr(module, "connect", lambda _connection: made)
-    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.read_stacks", lambda _connection: ({}, {}))
+    monkeypatch.setattr("edgetrain.cloud.releases.upgrades.read_stacks", lambda _connection: ({}, {}))
     monkeypatch.setattr(
         setup, "read_stacks", lambda _connection: ({"EdgetrainStorage": "", "EdgetrainObservability": ""}, {})
     )

@@ -5,14 +5,14 @@ from dataclasses import replace
 import pytest
 from huggingface_hub import constants
 
-import edgetrain.sdk.cloud.federation
+import edgetrain.cloud.federation
 from edgetrain import keys
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.registry import find_model, list_models
 from edgetrain.contracts import DetectorSpec, Lineage
-from edgetrain.sdk.cloud import setup
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.data.importing import _note_pretrained_coco
-from edgetrain.sdk.models import first_detectors
-from edgetrain.sdk.models.registry import find_model, list_models
+from edgetrain.importing.imports import _note_pretrained_coco
+from edgetrain.operating.setup import finishing as setup
+from edgetrain.operating.setup import first_detectors
 from edgetrain.server.setup import detectors
 from edgetrain.server.state.central.promotions import Promotions
 from edgetrain.server.state.live_version import read_served_pointer
@@ -35,7 +35,7 @@ def endpoint():
 def shared(federation, endpoint, monkeypatch):
     made = replace(federation, outputs=replace(federation.outputs, shared_endpoint="shared"))
     clients = {"s3": Bucket(made.models), "sagemaker-runtime": endpoint}
-    for module in (setup, edgetrain.sdk.cloud.federation):
+    for module in (setup, edgetrain.cloud.federation):
         monkeypatch.setattr(module, "connect", lambda _connection: made)
     monkeypatch.setattr(Connection, "client", lambda _self, name: clients[name])
     monkeypatch.setattr("edgetrain.limits.POINTER_SECONDS", 0)

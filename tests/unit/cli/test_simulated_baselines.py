@@ -11,8 +11,8 @@ import edgetrain
 from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
 from edgetrain.models.runtime.metrics import evaluation
 from edgetrain.models.runtime.metrics.tallies import tally_answers, tally_size
-from edgetrain.sdk.simulation.baselines import measuring, rows
-from edgetrain.sdk.simulation.baselines.differences import compare_tallies, count_gains
+from edgetrain.simulation.baselines import measuring, rows
+from edgetrain.simulation.baselines.differences import compare_tallies, count_gains
 from tests.helpers.fakes.workers import without_workers
 from tests.helpers.personal import LEVELS, make_prices
 
@@ -242,7 +242,7 @@ def test_fewer_examples_are_not_mistaken_for_recognising_clients(tmp_path, monke
 
 
 def test_a_private_run_has_baselines_only_on_request_and_in_no_file(simulate, monkeypatch, tmp_path):
-    monkeypatch.setattr("edgetrain.sdk.simulation.baselines.measuring.FinishedRun.is_cheap", True)
+    monkeypatch.setattr("edgetrain.simulation.baselines.measuring.FinishedRun.is_cheap", True)
     private = {"noise_multiplier": 1.0, "privacy_clip_norm": 1.0}
     assert simulate(baselines=None, **private).baselines is None
     found = simulate(folder="out", **private).baselines

@@ -5,9 +5,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from edgetrain.cloud import outputs
 from edgetrain.contracts import DeviceRow
-from edgetrain.sdk.cloud import outputs
-from edgetrain.sdk.fleet import stages
+from edgetrain.operating.fleet import stages
 from tests.helpers.cli.devices import cloud
 
 __all__ = ["cloud"]  # fixtures

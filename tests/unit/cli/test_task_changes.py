@@ -6,12 +6,12 @@ from pathlib import Path
 import pytest
 
 from edgetrain.cli import console
+from edgetrain.cloud.federation import Federation
 from edgetrain.common.archives import unpack
 from edgetrain.contracts import ProgramPointer
 from edgetrain.errors import ExtraMissing, UsageError
-from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.sdk.tasks.programs import current_program, use_program
-from edgetrain.sdk.tasks.task_files import prepare_job
+from edgetrain.importing.tasks.programs import current_program, use_program
+from edgetrain.runs.task_files import prepare_job
 from edgetrain.server.state.current_task import find_job_archive, read_index, read_program
 from edgetrain.tasks.compiler import building
 from tests.helpers.cli.outcome import Outcome

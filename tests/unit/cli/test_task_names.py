@@ -8,7 +8,7 @@ import typer
 
 from edgetrain import keys
 from edgetrain.cli.app import app
-from edgetrain.sdk.cloud.federation import Federation
+from edgetrain.cloud.federation import Federation
 from tests.helpers.cli.outcome import Outcome
 
 #: Commands that use the API or run on devices or at sites, without permissions in the account.

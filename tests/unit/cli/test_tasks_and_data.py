@@ -11,9 +11,9 @@ import pytest
 from PIL import Image
 
 from edgetrain import keys
+from edgetrain.documents import general as documents
 from edgetrain.errors import LayerNotSupported
-from edgetrain.sdk import documents
-from edgetrain.sdk.tasks.programs import current_program
+from edgetrain.importing.tasks.programs import current_program
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.compiler import building
 from edgetrain.tasks.files import loading as own

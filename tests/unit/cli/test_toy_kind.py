@@ -27,14 +27,14 @@ from edgetrain.datasets.holdout.known_sides import TEST, TRAINING, KnownSides, m
 from edgetrain.datasets.kinds import Proposal
 from edgetrain.errors import DataFileInvalid, TaskChanged
 from edgetrain.federated.protocol.features import list_program_features
+from edgetrain.importing.side_history import KEPT, SideHistory
+from edgetrain.importing.stored_sides import find_sides
 from edgetrain.inputs.base import CLASS_FOLDER_OPTIONS, FileFormat, InputKind, InputSettings
 from edgetrain.inputs.examples import ExampleBatch
 from edgetrain.inputs.following import Follower
 from edgetrain.inputs.registry import KINDS
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import read_body
-from edgetrain.sdk.data.side_history import KEPT, SideHistory
-from edgetrain.sdk.data.stored_sides import find_sides
 from edgetrain.server.state.current_task import read_index
 from edgetrain.server.validation.data_and_program import check_belong
 from edgetrain.tasks.example_identity import hash_rows
@@ -235,7 +235,7 @@ def test_an_import_with_other_settings_keeps_the_sides_or_records_what_is_known(
     trained = SideHistory(
         KnownSides().merge(find_sides(federation.data, first, KnownSides(), is_trained=True)), (first.dataset_id,)
     )
-    monkeypatch.setattr("edgetrain.sdk.data.client_data.update_history", lambda *_: trained)
+    monkeypatch.setattr("edgetrain.importing.client_data.update_history", lambda *_: trained)
     file.write_text(file.read_text().replace("length=4", "length=8"))
     run(f"{command} {options}")
     index = read_index(federation.data, "shades")

@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from edgetrain.sdk import documents
-from edgetrain.sdk.runs.trainings import Trainings
+from edgetrain.documents import general as documents
+from edgetrain.runs.trainings import Trainings
 from edgetrain.server.state.central.jobs import SageMakerJobs
 from tests.helpers.fakes.federation import MemoryExecutions
 from tests.helpers.reports.reading_html import parse
@@ -20,9 +20,9 @@ def deployed(monkeypatch):
         stores = trained.stores
         executions = MemoryExecutions()
         trainings = Trainings(stores.runs, executions, SimpleNamespace(), stores.data)
-        monkeypatch.setattr("edgetrain.sdk.runs.trainings.connect_trainings", lambda _: trainings)
+        monkeypatch.setattr("edgetrain.runs.trainings.connect_trainings", lambda _: trainings)
         found = SimpleNamespace(data=stores.data, runs=stores.runs, models=stores.models, executions=executions)
-        monkeypatch.setattr("edgetrain.sdk.session.Session.federation", found)
+        monkeypatch.setattr("edgetrain.cloud.session.Session.federation", found)
         cloud = SimpleNamespace(client=lambda _: None)
         monkeypatch.setattr("edgetrain.cli.cloud.find_connection", lambda *_: cloud)
         monkeypatch.setattr(SageMakerJobs, "usage", lambda _, name: trained.jobs.usage(name))

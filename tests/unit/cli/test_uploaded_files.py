@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from edgetrain import keys
+from edgetrain.cloud.federation import Federation
 from edgetrain.common.archives import pack, read_members
 from edgetrain.errors import ExtraMissing
+from edgetrain.importing.tasks.programs import current_program, use_program
 from edgetrain.migrations.deployment.stray_files import list_stray_files, remove_stray_files
-from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.sdk.tasks.programs import current_program, use_program
 from edgetrain.server.state.current_task import find_job_archive
 from edgetrain.storage.folder import FolderStore
 from edgetrain.tasks.compiler import building
@@ -86,7 +86,7 @@ def test_an_import_lists_what_it_uploads_and_no_cell_adds_to_that(
 def test_other_commands_list_the_files_of_a_changed_task(
     edgetrain_: Edgetrain, imported: Outcome, words: tuple[str, ...], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("edgetrain.sdk.tasks.building.project_dir", Path.cwd)
+    monkeypatch.setattr("edgetrain.importing.tasks.building.project_dir", Path.cwd)
     Path("depth.txt").write_text("4")
     assert "Uploading the task's files: depth.txt, fans.py.\n" in edgetrain_(*words, str(FILE)).stderr
 

@@ -4,10 +4,10 @@ import pytest
 
 from edgetrain.cli import cloud
 from edgetrain.contracts.changes import Change, ChangesDocument
+from edgetrain.documents import users as user_documents
 from edgetrain.errors import UsageError
-from edgetrain.sdk.users import documents as user_documents
-from edgetrain.sdk.users import sign_in as client_sign_in
-from edgetrain.sdk.users import tokens
+from edgetrain.operating.users import sign_in as client_sign_in
+from edgetrain.operating.users import tokens
 from edgetrain.sdk.users.public import Users
 from localcloud.cognito.names import find_user
 from localcloud.cognito.pools import find_pool

@@ -4,8 +4,8 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import ExpireUpdatesRequest
-from edgetrain.sdk.runs import documents as run_documents
-from edgetrain.sdk.runs.strategies import upload_strategy
+from edgetrain.documents import runs as run_documents
+from edgetrain.runs.strategies import upload_strategy
 from edgetrain.server.rounds.expire_updates import expire_updates
 from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
 

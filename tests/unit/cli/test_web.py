@@ -3,8 +3,8 @@
 import pytest
 
 from edgetrain.cli.commands import web
-from edgetrain.sdk.cloud import web_site
-from edgetrain.sdk.documents import PublishedDocument
+from edgetrain.documents.general import PublishedDocument
+from edgetrain.operating.setup import web_site
 from edgetrain.server.setup.web_site import Published
 
 PUBLISHED = PublishedDocument(

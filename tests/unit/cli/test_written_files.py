@@ -30,11 +30,11 @@ from edgetrain.common.whole_folders import JOURNAL, UPDATE, list_files, recover_
 from edgetrain.common.x25519 import public_text
 from edgetrain.contracts import Description, TrainedModel
 from edgetrain.errors import UsageError
-from edgetrain.sdk.models.saved_files import RECORD_FILE
-from edgetrain.sdk.simulation.kept_files import UNFINISHED_FILE
-from edgetrain.sdk.sites.description_files import save_description
-from edgetrain.sdk.sites.homes import Server
+from edgetrain.exporting.saved_files import RECORD_FILE
+from edgetrain.operating.sites.description_files import save_description
+from edgetrain.owners.site.homes import Server
 from edgetrain.sdk.sites.public import Sites
+from edgetrain.simulation.kept_files import UNFINISHED_FILE
 from tests.helpers.cli.parsing import ROOT_COMMAND
 from tests.helpers.disk_steps import (
     copy_each_step,
@@ -126,7 +126,7 @@ def answer_report(stage: Stage) -> None:
 
 def answer_detection(stage: Stage) -> None:
     replies = ((200, [{"prediction": [[0, 0.9, 0.25, 0.25, 0.75, 0.75]]}]), (200, {"labels": ["Cat"]}))
-    stage.patch.setattr("edgetrain.sdk.detection.api_client.http_send", lambda: FakeApi(*replies))
+    stage.patch.setattr("edgetrain.cloud.api_client.http_send", lambda: FakeApi(*replies))
     (stage.inputs / "cat.jpg").write_bytes(jpeg(40, 30))
 
 
@@ -135,7 +135,7 @@ def send_feedback(stage: Stage) -> None:
     store = FakeFeedback().store
     body = jpeg(40, 30)
     store.add(waiting_feedback("a", sha256=hashlib.sha256(body).hexdigest()), body, media_type="image/jpeg")
-    stage.patch.setattr("edgetrain.sdk.feedback.access.connect_feedback", lambda _connection: store)
+    stage.patch.setattr("edgetrain.operating.feedback.connect_feedback", lambda _connection: store)
 
 
 def answer_comparison(stage: Stage) -> None:
@@ -175,7 +175,7 @@ def replace_job(stage: Stage) -> None:
 
     stage.patch.setattr(local, "_run_job_process", run_job)
     # This job leaves no model that could be completed.
-    stage.patch.setattr("edgetrain.sdk.simulation.local_trainings.LocalVersion.prepare", lambda *_, **__: None)
+    stage.patch.setattr("edgetrain.simulation.local_trainings.LocalVersion.prepare", lambda *_, **__: None)
 
 
 def copy_earlier_application(stage: Stage) -> None:

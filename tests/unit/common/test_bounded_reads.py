@@ -19,10 +19,10 @@ from edgetrain.errors import EdgetrainError
 from edgetrain.inputs.images.decoding import read_rgb
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import read_file
+from edgetrain.operating.feedback import read_boxes
+from edgetrain.owners.device.example_files import read_bytes
+from edgetrain.runs.inputs import read_json_object
 from edgetrain.sdk.detection.public import read_image_bytes
-from edgetrain.sdk.device.example_files import read_bytes
-from edgetrain.sdk.feedback.access import read_boxes
-from edgetrain.sdk.runs.inputs import read_json_object
 from tests.helpers.fakes.images import png
 from tests.helpers.large_requests import VERSIONS
 

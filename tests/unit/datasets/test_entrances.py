@@ -10,6 +10,8 @@ import sys
 import numpy as np
 import pytest
 
+from edgetrain.arguments.given import gather_arguments
+from edgetrain.arguments.opening import task_and_data
 from edgetrain.clients.device.data import DataFolder
 from edgetrain.clients.shared.data import read_examples
 from edgetrain.common.reporter import SILENT
@@ -19,11 +21,9 @@ from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.registry import list_owner_formats
 from edgetrain.models.runtime.detector import Detector
-from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.arguments.opening import task_and_data
-from edgetrain.sdk.models import predictions
-from edgetrain.sdk.models.labelled_files import read_labelled
-from edgetrain.sdk.models.trained_examples import TrainedExamples
+from edgetrain.predicting import predictions
+from edgetrain.predicting.labelled_files import read_labelled
+from edgetrain.predicting.trained_examples import TrainedExamples
 from edgetrain.tasks.builtin import objects
 from tests.helpers.data_kinds import (
     DETECTOR,

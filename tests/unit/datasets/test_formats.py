@@ -7,7 +7,7 @@ import pytest
 from edgetrain.datasets.boxes.formats import COCO, format_of_file
 from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
-from edgetrain.sdk.tasks.proposals import open_or_generate_task
+from edgetrain.importing.tasks.proposals import open_or_generate_task
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.box_sets import YOLO, coco, voc, write_files
 

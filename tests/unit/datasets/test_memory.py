@@ -14,7 +14,7 @@ from tests.helpers.project import ROOT
 CHILD = """
 import dataclasses, re, sys
 from pathlib import Path
-from edgetrain.sdk.data.client_data import import_clients
+from edgetrain.importing.client_data import import_clients
 from edgetrain.datasets.arrays.leaf import LeafSource
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.federation import memory_federation

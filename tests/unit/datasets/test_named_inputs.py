@@ -8,6 +8,8 @@ import pandas as pd
 import pytest
 
 import edgetrain
+from edgetrain.arguments.given import gather_arguments
+from edgetrain.arguments.opening import task_and_data
 from edgetrain.clients.shared.data import read_examples
 from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import InputSpec, SiteData, TensorSpec
@@ -16,10 +18,8 @@ from edgetrain.datasets.tables.files import TableOptions, Tables
 from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.datasets.tables.survey import survey_tables
 from edgetrain.errors import DataFileInvalid
-from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.arguments.opening import task_and_data
-from edgetrain.sdk.tasks.changes import upload_build
-from edgetrain.sdk.tasks.programs import current_program, store_build, use_program
+from edgetrain.importing.tasks.changes import upload_build
+from edgetrain.importing.tasks.programs import current_program, store_build, use_program
 from edgetrain.tables import Category, Columns, Number
 from edgetrain.tasks.compiler import building
 from tests.helpers.fakes.box_sets import write_files

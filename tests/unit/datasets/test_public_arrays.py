@@ -14,12 +14,12 @@ import numpy as np
 import pytest
 
 import edgetrain
+from edgetrain.arguments.given import gather_arguments
+from edgetrain.arguments.opening import task_and_data
 from edgetrain.common.reporter import SILENT
 from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.public import catalogue as public
 from edgetrain.errors import DatasetUnavailable, UsageError
-from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.arguments.opening import task_and_data
 from edgetrain.server.validation.data_and_program import import_command
 from edgetrain.tasks.builtin.shakespeare import CHARACTERS
 from edgetrain.tasks.registry import get_task

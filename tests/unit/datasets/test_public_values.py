@@ -13,7 +13,7 @@ from edgetrain.datasets.sources import NO_CLIENT, ClientPart
 from edgetrain.datasets.tables.public_columns import Bounds, describe_tables, with_statistics
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.federated.privacy.origins import PUBLIC_CLASSES
-from edgetrain.sdk.tasks.proposals import open_or_generate_task
+from edgetrain.importing.tasks.proposals import open_or_generate_task
 from edgetrain.tasks.registry import get_task
 
 

@@ -8,7 +8,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from edgetrain.errors import NotDeployed, UsageError
-from edgetrain.sdk.cloud.web_site import parse_site, read_bundle
+from edgetrain.operating.setup.web_site import parse_site, read_bundle
 from edgetrain.server.setup.web_site import KEPT_SECONDS, SitePublisher, WebFile
 from localcloud.tests.helpers.cloudfront import Clock
 

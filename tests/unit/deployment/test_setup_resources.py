@@ -20,9 +20,9 @@ from edgetrain.common.setup_parts import OPERATOR_TYPE, SETUP_TYPE
 from edgetrain.deployment.handlers.attempts import MAX_ATTEMPTS, ROLE_DELAY_SECONDS, Attempts
 from edgetrain.deployment.handlers.setup_entry import answer_event
 from edgetrain.errors import ServiceBusy, TransientError
-from edgetrain.sdk.data.sample import build_sample
-from edgetrain.sdk.models.pretrained import describe_detr, describe_small_detector
-from edgetrain.sdk.users import accounts as users
+from edgetrain.operating.setup.pretrained import describe_detr, describe_small_detector
+from edgetrain.operating.setup.sample import build_sample
+from edgetrain.operating.users import accounts as users
 from edgetrain.server.setup.invitation import list_names
 from edgetrain.server.setup.web_site import CUSTOM
 from edgetrain.server.state.current_task import read_index, read_program

@@ -4,16 +4,16 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from edgetrain.arguments.given import gather_arguments
+from edgetrain.arguments.opening import task_and_data
 from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import InputSpec, TensorSpec
 from edgetrain.errors import ProgramInvalid, TaskInvalid, UsageError
 from edgetrain.federated.protocol.features import find_reason_to_decline, list_program_features
+from edgetrain.importing.encoding import derive_encoding
 from edgetrain.inputs import Arrays, Images, Sound, Windows
 from edgetrain.inputs.declarations import find_kind
 from edgetrain.models.warm_start.carry import CannotCarry, plan_carry
-from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.arguments.opening import task_and_data
-from edgetrain.sdk.data.encoding import derive_encoding
 from edgetrain.tasks.files.loading import task_of_file
 from tests.helpers.fakes.predictors import spec_for
 from tests.helpers.fakes.tasks import edited

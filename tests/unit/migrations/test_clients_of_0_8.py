@@ -14,7 +14,7 @@ from edgetrain.contracts import Invitation, Rollout, TaskSpec
 from edgetrain.contracts.learners import Linear
 from edgetrain.federated.learners.registry import add_learner
 from edgetrain.federated.protocol.features import list_program_features
-from edgetrain.sdk.fleet.devices import list_devices
+from edgetrain.operating.fleet.devices import list_devices
 from edgetrain.server.api.rounds.contributions import Rounds
 from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.validation.private_defaults import find_dp_sgd

@@ -12,11 +12,11 @@ from edgetrain.common.p256 import is_signed
 from edgetrain.contracts import FileEntry, Manifest, ServedPointer
 from edgetrain.contracts.drift import Reference
 from edgetrain.errors import DataInvalid
+from edgetrain.importing.task_data import compute_sha256
 from edgetrain.migrations.deployment.references import remove_extremes
 from edgetrain.migrations.deployment.rewriting import read_archive
 from edgetrain.migrations.deployment.version_examples import erase_in_versions
-from edgetrain.sdk.data.erasure.results import erase_run_results
-from edgetrain.sdk.data.task_data import compute_sha256
+from edgetrain.operating.erasure.results import erase_run_results
 from edgetrain.server.api.devices.get_device_model import _signed_manifest
 from edgetrain.server.api.models.catalogue import Catalogue
 from edgetrain.server.state.fleet.publisher import Publisher

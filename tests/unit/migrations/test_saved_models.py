@@ -10,7 +10,7 @@ import pytest
 import edgetrain
 from edgetrain import keys
 from edgetrain.common.whole_files import write_files
-from edgetrain.sdk.models.saved_files import RECORD_FILE, find_own_files, read_checksums
+from edgetrain.exporting.saved_files import RECORD_FILE, find_own_files, read_checksums
 
 HEAT = np.random.default_rng(0).normal(size=120)
 ROWS = {"heat": HEAT}

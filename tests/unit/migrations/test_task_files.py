@@ -12,11 +12,11 @@ import pytest
 from edgetrain import keys
 from edgetrain.common.archives import pack
 from edgetrain.federated import weights
+from edgetrain.importing.tasks.changes import is_outdated
+from edgetrain.importing.tasks.programs import complete_build, migrate_task_file, store_program, use_program
 from edgetrain.migrations.task_files import defaults
 from edgetrain.migrations.task_files.defaults import FIRST_DEFAULTS, add_defaults
 from edgetrain.migrations.task_files.imports import MOVED
-from edgetrain.sdk.tasks.changes import is_outdated
-from edgetrain.sdk.tasks.programs import complete_build, migrate_task_file, store_program, use_program
 from edgetrain.storage.folder import FolderStore
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.compiler.built_programs import program_id_of, task_sha256

@@ -26,7 +26,7 @@ from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.runtime.metrics import evaluation
 from edgetrain.models.runtime.metrics.assessing import assess_answers
 from edgetrain.models.runtime.metrics.tallies import assess_tally, metrics_of, tally_answers
-from edgetrain.sdk.models.predictions import Predictions, join_predictions
+from edgetrain.predicting.predictions import Predictions, join_predictions
 from edgetrain.server.reports.verdict import how_good
 from tests.helpers.heads import TEAMS, make_tickets
 

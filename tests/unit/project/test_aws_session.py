@@ -4,8 +4,8 @@ import subprocess
 
 import pytest
 
+from edgetrain.cloud.connection import Connection
 from edgetrain.deployment.naming import PREFIX_VARIABLE
-from edgetrain.sdk.cloud.connection import Connection
 from tests.account import __main__ as program
 from tests.account import stacks
 from tests.helpers.cloud.target import SITE_PROFILE_VARIABLE, TARGET_VARIABLE

@@ -11,6 +11,7 @@ import pytest
 import typer
 
 from edgetrain import DataOptions
+from edgetrain.arguments import keywords
 from edgetrain.cli.app import app
 from edgetrain.clients.shared.data import open_owner_folder
 from edgetrain.common.options import flag, list_types
@@ -22,7 +23,6 @@ from edgetrain.errors import UsageError
 from edgetrain.inputs.logs.spec import LOGS
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.spec import TABLES
-from edgetrain.sdk.arguments import keywords
 from edgetrain.server.api.predictions.make_predictions import make_predictions
 from tools import options as generator
 from training_jobs.serve.reading import parse_options

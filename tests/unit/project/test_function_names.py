@@ -14,11 +14,11 @@ VAGUE = re.compile(
 )
 EXCEPTIONS = {
     # The Python API reaches these, or a notebook has shown them.
-    "sdk/cloud/connection.py": {"embedded"},
+    "cloud/connection.py": {"embedded"},
     "datasets/option_fields.py": {"given"},
     "sdk/runs/methods.py": {"training"},
-    "sdk/feedback/documents.py": {"of"},
-    "sdk/runs/trainings.py": {"ended"},
+    "documents/feedback.py": {"of"},
+    "runs/trainings.py": {"ended"},
     "inputs/tables/columns.py": {"encoded", "of_json"},
     # It overrides a method of another package.
     "clients/device/ledger.py": {"spent"},

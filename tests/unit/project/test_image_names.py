@@ -14,7 +14,7 @@ WITH_FIELDS = re.compile(
 #: Promised parameters and aliases.
 IN_ONE_FILE = {
     "edgetrain/cli/commands/models.py": "pictures",
-    "edgetrain/sdk/detection/boxes.py": "picture",
+    "edgetrain/predicting/boxes.py": "picture",
     "edgetrain/sdk/models/public.py": "pictures",
 }
 #: The layer's name is in a logical id.

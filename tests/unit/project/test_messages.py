@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 
 import edgetrain
+from edgetrain.arguments.calls import MARK
 from edgetrain.common.reporter import SILENT
 from edgetrain.common.text.option_words import as_keyword
 from edgetrain.datasets.option_fields import DATA_OPTIONS
-from edgetrain.sdk.wording.boundary import MARK
 from tests.helpers.advice import FOLLOWED, list_advice
 from tests.helpers.cli.parsing import ROOT_COMMAND, Line, complaints
 from tests.helpers.messages import Message, list_messages, read_messages

@@ -31,7 +31,7 @@ FOREIGN_TEXT = {
     "datasets/boxes/coco.py",
     "models/inference/onnx_model.py",
     "models/runtime/trainers/flower_apps.py",
-    "sdk/doctor/diagnosis.py",
+    "doctor/diagnosis.py",
     "storage/failures.py",
     "tasks/compiler/differentiating/refusals.py",
 }

@@ -12,10 +12,10 @@ import edgetrain
 from edgetrain.contracts.learners import Regression
 from edgetrain.datasets.tables.frames import convert_to_table
 from edgetrain.errors import UsageError
+from edgetrain.exporting.coefficient_files import format_csv
 from edgetrain.federated.learners.base import Batch, Step
 from edgetrain.federated.learners.registry import add_learner, create_learner
 from edgetrain.models.runtime.learners import tabulate_coefficients
-from edgetrain.sdk.models.coefficient_files import format_csv
 from edgetrain.sdk.models.coefficients import CoefficientTable
 from edgetrain.server.reports.coefficients import build_section, choose_axis
 from edgetrain.tables import Category, Columns, Number

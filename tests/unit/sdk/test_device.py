@@ -25,7 +25,7 @@ from edgetrain.contracts.heads import Head
 from edgetrain.errors import DeviceBusy, InputInvalid, UsageError
 from edgetrain.inputs import Sound, Windows
 from edgetrain.models.inference.made_up_inputs import make_self_test
-from edgetrain.sdk.device import adding
+from edgetrain.owners.device import adding
 from edgetrain.tables import Columns, Number
 from edgetrain.tasks.builtin import objects
 from tests.helpers import typed_rows

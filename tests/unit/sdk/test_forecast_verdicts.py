@@ -14,13 +14,13 @@ from edgetrain.datasets.from_options import choose_source
 from edgetrain.datasets.one_client import make_reader_task
 from edgetrain.datasets.options import DataOptions
 from edgetrain.federated.weights import decode
+from edgetrain.importing.client_data import import_clients
 from edgetrain.inputs import Windows
 from edgetrain.models.evaluation.naive_answers import NaiveComparison
 from edgetrain.models.evaluation.verdicts import verdict_of
 from edgetrain.models.runtime.metrics.assessing import assess_answers
 from edgetrain.models.runtime.metrics.naive_answers import name_naive_forecasts
 from edgetrain.models.runtime.metrics.tallies import assess_tally, metrics_of, tally_of, tally_size
-from edgetrain.sdk.data.client_data import import_clients
 from edgetrain.server.reports.verdict import how_good
 from edgetrain.storage.base import write_record
 from tests.helpers import linear

@@ -10,15 +10,15 @@ import pandas as pd
 import pytest
 
 import edgetrain
+from edgetrain.arguments import keywords
+from edgetrain.arguments.given import gather_arguments
+from edgetrain.arguments.opening import task_and_data
 from edgetrain.common.reporter import SILENT
 from edgetrain.common.text.option_groups import MEASURING, PREDICTING
 from edgetrain.datasets.formats import list_combinable
 from edgetrain.datasets.option_fields import DATA_OPTIONS
 from edgetrain.errors import UsageError
 from edgetrain.inputs.registry import list_formats
-from edgetrain.sdk.arguments import keywords
-from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.arguments.opening import task_and_data
 
 RNG = np.random.default_rng(3)
 COUNT = 240

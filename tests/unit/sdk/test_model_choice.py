@@ -17,8 +17,8 @@ from edgetrain.datasets.from_options import open_named_data
 from edgetrain.datasets.kinds import TaskRequest
 from edgetrain.datasets.tables.propose import propose_task
 from edgetrain.errors import InvalidRunInput, UsageError
+from edgetrain.runs.inputs import compose
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.runs.inputs import compose
 from edgetrain.server.validation.combinations import find_network_reason
 from edgetrain.server.validation.conflicts import CONFLICTS
 from edgetrain.server.validation.features import LEARNER, TREES

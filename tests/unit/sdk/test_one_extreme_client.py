@@ -9,22 +9,20 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
+from edgetrain.arguments.given import gather_arguments
+from edgetrain.arguments.opening import task_and_data
 from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import Cohort, TrainClientRequest
 from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.tables import public_columns
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.protocol.terms import make_round_terms
+from edgetrain.importing.imports import import_task
 from edgetrain.models.runtime import private_steps, updates
 from edgetrain.models.runtime.metrics.calibration_cells import CALIBRATION_CELLS
 from edgetrain.models.runtime.metrics.score_histograms import UNIT
 from edgetrain.models.runtime.native import engine
-from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.arguments.opening import task_and_data
-from edgetrain.sdk.data.importing import import_task
-from edgetrain.sdk.privacy.budgets import read_privacy
-from edgetrain.sdk.simulation.clients import SharedStores
-from edgetrain.sdk.simulation.federation import wrap_as_federation
+from edgetrain.runs.privacy.budgets import read_privacy
 from edgetrain.server.api.http import Request
 from edgetrain.server.api.routes import ROUTES
 from edgetrain.server.api.runs.list_tasks import list_tasks
@@ -34,6 +32,8 @@ from edgetrain.server.rounds import private_scores
 from edgetrain.server.rounds.run_loop import execute_run
 from edgetrain.server.rounds.train_client import ProgramCache, train_client
 from edgetrain.server.state.run_history import read_run_record
+from edgetrain.simulation.clients import SharedStores
+from edgetrain.simulation.federation import wrap_as_federation
 from edgetrain.storage.base import read_record
 from tests.helpers.api.console import Console
 from tests.helpers.api.gateway import Api

@@ -11,7 +11,7 @@ from botocore.exceptions import ClientError
 from edgetrain.cli.commands.plan import show
 from edgetrain.contracts.estimates import PlanDocument
 from edgetrain.errors import TransientError
-from edgetrain.sdk.runs.planning import plan
+from edgetrain.runs.planning import plan
 from edgetrain.server.reports import planning
 from edgetrain.server.state.current_task import read_index
 from edgetrain.server.state.quotas import concurrency_quota

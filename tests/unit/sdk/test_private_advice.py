@@ -13,10 +13,10 @@ from edgetrain.contracts.assessment import Assessment
 from edgetrain.datasets.from_options import choose_hold_out, open_named_tables
 from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.errors import DataFileInvalid, InvalidRunInput
+from edgetrain.importing.tasks.proposals import open_or_generate_task
 from edgetrain.inputs import Windows
 from edgetrain.models.evaluation.verdicts import SPENDS_MORE, verdict_of
-from edgetrain.sdk.sites.people import notes_on_people
-from edgetrain.sdk.tasks.proposals import open_or_generate_task
+from edgetrain.owners.site.people import notes_on_people
 from tests.helpers.fakes.predictors import spec_for
 
 BOUNDS = {"age": (0, 120), "label": (0, 100_000)}

@@ -16,11 +16,11 @@ import numpy as np
 import pytest
 from scipy.stats import binom
 
+from edgetrain.arguments.given import gather_arguments
+from edgetrain.cloud.registry import find_model
 from edgetrain.errors import InvalidRunInput
 from edgetrain.models.evaluation.verdicts import verdict_on
-from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.models.registry import find_model
-from edgetrain.sdk.models.trained_examples import TrainedExamples
+from edgetrain.predicting.trained_examples import TrainedExamples
 from edgetrain.sdk.runs.evaluating import evaluate_versions
 from tests.helpers.fakes.folder_deployment import FolderDeployment
 from tests.helpers.fakes.noise import LABELS, OF_NUMBERS, TRAINERS, draw_examples, write_examples

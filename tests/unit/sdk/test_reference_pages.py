@@ -21,8 +21,8 @@ from edgetrain.contracts import (
     StrategySettings,
     Target,
 )
-from edgetrain.sdk import schemas
-from edgetrain.sdk.runs import records as runs
+from edgetrain.documents import schemas
+from edgetrain.runs import records as runs
 from tests.helpers.fakes.federation import memory_federation, play
 
 REFERENCE = Path(__file__).parents[3] / "docs" / "reference"

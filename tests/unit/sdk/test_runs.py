@@ -6,7 +6,7 @@ import pytest
 
 from edgetrain import errors, keys
 from edgetrain.contracts import ClosedRound, UpdateEntry
-from edgetrain.sdk.runs import records as runs
+from edgetrain.runs import records as runs
 from edgetrain.storage.base import write_record
 from tests.helpers.fakes.federation import DIGEST, PlayedRun, memory_federation, play
 

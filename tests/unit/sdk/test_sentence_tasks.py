@@ -14,11 +14,11 @@ from edgetrain.contracts import DpSgd
 from edgetrain.datasets.tables import sentence_encoders
 from edgetrain.errors import DataFileInvalid, HubUnavailable, TaskInvalid, UsageError
 from edgetrain.federated.scaling.layout import find_layout
+from edgetrain.importing.tasks.proposals import open_or_generate_task
 from edgetrain.inputs.tables import row_features
 from edgetrain.inputs.tables.decoding import GAP, TOKENS, decode_row
 from edgetrain.inputs.tables.matching import match_columns
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.tasks.proposals import open_or_generate_task
 from edgetrain.server.validation.private_defaults import find_dp_sgd
 from edgetrain.tables import Category, Columns, Number, Text
 from edgetrain.tasks.base import columns_of

@@ -5,9 +5,9 @@ import hashlib
 import pytest
 
 from edgetrain import keys
+from edgetrain.cloud.outputs import parse_endpoints
 from edgetrain.contracts import FileEntry, Manifest, ServedPointer
 from edgetrain.errors import ModelNotFound, PromotionFailed, TransientError
-from edgetrain.sdk.cloud.outputs import parse_endpoints
 from edgetrain.server.state.central.promoting import Promoted, promote
 from edgetrain.server.state.central.promotions import Promotions
 from tests.helpers.fakes.sagemaker import Bucket, SageMaker, failure

@@ -26,15 +26,15 @@ from edgetrain.datasets.sources import ClientPart
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes
 from edgetrain.errors import UsageError
 from edgetrain.federated import weights
+from edgetrain.importing import task_data
+from edgetrain.importing.client_data import SMALL_TEST, import_clients
+from edgetrain.importing.client_tests import hold_out
+from edgetrain.importing.imports import list_import_notes
+from edgetrain.importing.side_history import update_history
 from edgetrain.inputs.tables.columns import Category, Columns, Number, Text
 from edgetrain.inputs.tables.tokens import Tokenizer
-from edgetrain.sdk.data import task_data
-from edgetrain.sdk.data.client_data import SMALL_TEST, import_clients
-from edgetrain.sdk.data.client_tests import hold_out
-from edgetrain.sdk.data.erasure.erase import erase_client
-from edgetrain.sdk.data.importing import list_import_notes
-from edgetrain.sdk.data.side_history import update_history
-from edgetrain.sdk.models.trained_examples import TrainedExamples
+from edgetrain.operating.erasure.erase import erase_client
+from edgetrain.predicting.trained_examples import TrainedExamples
 from edgetrain.server.state.current_task import read_index
 from edgetrain.server.state.selected_rows import keep_selected
 from edgetrain.server.validation.new_tests import NotComparable, find_known_tests, knows_client_tests

@@ -9,25 +9,25 @@ import pytest
 
 import edgetrain
 from edgetrain import keys
+from edgetrain.arguments.given import gather_arguments
+from edgetrain.arguments.opening import task_and_data
+from edgetrain.cloud.registry import find_model
+from edgetrain.cloud.session import Session
 from edgetrain.common.reporter import Notes
 from edgetrain.contracts import Manifest
 from edgetrain.errors import DataInvalid, UsageError
-from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.arguments.opening import task_and_data
-from edgetrain.sdk.data.erasure.erase import erase_client
-from edgetrain.sdk.data.importing import import_task
-from edgetrain.sdk.models.comparing import compare_on_same_data
+from edgetrain.importing.imports import import_task
+from edgetrain.operating.erasure.erase import erase_client
+from edgetrain.operating.versions.comparing import compare_on_same_data
+from edgetrain.predicting.trained_examples import UNCHECKED
 from edgetrain.sdk.models.public import Models
-from edgetrain.sdk.models.registry import find_model
-from edgetrain.sdk.models.trained_examples import UNCHECKED
 from edgetrain.sdk.runs.evaluating import evaluate_versions
-from edgetrain.sdk.session import Session
-from edgetrain.sdk.simulation.clients import folder_stores
-from edgetrain.sdk.simulation.federation import wrap_as_federation
 from edgetrain.server.state.current_task import read_index
 from edgetrain.server.state.live_version import choose_base
 from edgetrain.server.state.memory_state_table import MemoryStateTable
 from edgetrain.server.validation.new_tests import NotComparable, find_known_tests
+from edgetrain.simulation.clients import folder_stores
+from edgetrain.simulation.federation import wrap_as_federation
 from edgetrain.storage.base import write_record
 from tests.helpers.fakes.workers import without_workers
 

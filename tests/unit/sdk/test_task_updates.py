@@ -10,6 +10,8 @@ import pytest
 from typer.testing import CliRunner
 
 from edgetrain import DataOptions, get_task, update_task
+from edgetrain.arguments.given import gather_arguments
+from edgetrain.arguments.opening import task_and_data
 from edgetrain.cli.app import app
 from edgetrain.clients.device.data import DataFolder
 from edgetrain.clients.shared.data import read_examples
@@ -22,12 +24,10 @@ from edgetrain.datasets.tables.propose import propose_from_bounds
 from edgetrain.datasets.tables.survey import survey_tables
 from edgetrain.datasets.task_editing import TaskFile
 from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
+from edgetrain.importing.client_data import import_clients
+from edgetrain.importing.tasks.growth_advice import TaskData
 from edgetrain.notes import has_code
-from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.arguments.opening import task_and_data
-from edgetrain.sdk.data.client_data import import_clients
-from edgetrain.sdk.data.erasure.erase import erase_client
-from edgetrain.sdk.tasks.growth_advice import TaskData
+from edgetrain.operating.erasure.erase import erase_client
 from edgetrain.server.state.current_task import read_index
 from tests.helpers.fakes.federation import memory_federation
 from tests.helpers.fakes.noise import LABELS, MEMORY, TRAINERS, draw_examples, write_examples

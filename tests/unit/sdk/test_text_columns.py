@@ -17,6 +17,7 @@ from edgetrain.datasets.tables.propose import propose_from_bounds
 from edgetrain.datasets.tables.survey import survey_tables
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.federated.protocol.features import FEATURES, list_program_features
+from edgetrain.importing.tasks.proposals import open_or_generate_task
 from edgetrain.inputs.tables.decoding import decode_row
 from edgetrain.inputs.tables.examples import Form
 from edgetrain.inputs.tables.line_limits import TooWide
@@ -26,7 +27,6 @@ from edgetrain.inputs.tables.survey import choose_buckets
 from edgetrain.inputs.tables.words import hash_words, split_words
 from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.inference.reading import read_input_file
-from edgetrain.sdk.tasks.proposals import open_or_generate_task
 from edgetrain.tables import Columns, Number, Text
 from edgetrain.tasks.base import columns_of
 from edgetrain.tasks.registry import get_task

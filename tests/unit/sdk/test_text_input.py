@@ -10,12 +10,12 @@ import pandas as pd
 import pytest
 
 import edgetrain
+from edgetrain.cloud.registry import find_model
 from edgetrain.errors import InputInvalid, ModelNotFound, TaskInvalid
+from edgetrain.exporting.exports import open_exporter
 from edgetrain.models.inference.self_test import load_tested
 from edgetrain.models.runtime.token_inputs import Tokens, read_pad_id
-from edgetrain.sdk.models.attaching import attach_onnx
-from edgetrain.sdk.models.exports import open_exporter
-from edgetrain.sdk.models.registry import find_model
+from edgetrain.operating.versions.attaching import attach_onnx
 from edgetrain.server.state.central.served_model import ServedModel, find_description
 from edgetrain.server.state.fleet.rollouts import Rollouts
 from tests.helpers.fakes.trainers import session_of

@@ -16,13 +16,13 @@ from edgetrain.federated.learners.base import Batch, Step
 from edgetrain.federated.learners.registry import create_learner
 from edgetrain.federated.learners.trees.learner import TreesLearner
 from edgetrain.federated.protocol.features import find_reason_to_decline, list_required_features
+from edgetrain.importing.tasks.proposals import open_or_generate_task
 from edgetrain.inputs.tables.matching import find_columns
 from edgetrain.inputs.tables.survey import Spread
 from edgetrain.models.runtime import row_batches
 from edgetrain.models.runtime.frozen import answers_of
 from edgetrain.models.warm_start.carry import plan_carry
 from edgetrain.models.warm_start.layers import CannotCarry
-from edgetrain.sdk.tasks.proposals import open_or_generate_task
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.workers import without_workers

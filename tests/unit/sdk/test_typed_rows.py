@@ -9,6 +9,8 @@ import pandas as pd
 import pytest
 
 import edgetrain
+from edgetrain.arguments.given import gather_arguments
+from edgetrain.arguments.opening import task_and_data
 from edgetrain.clients.device.folders import Files
 from edgetrain.clients.device.inputs import Instances
 from edgetrain.clients.device.lines import Lines
@@ -16,8 +18,6 @@ from edgetrain.common.reporter import SILENT
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import JSON, read_body
-from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.arguments.opening import task_and_data
 from edgetrain.tables import Category, Columns, Number
 from tests.helpers.entrances import ask_device
 from tests.helpers.fakes.predictors import MatrixModel, spec_for, use_matrices, write_version

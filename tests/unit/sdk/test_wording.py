@@ -8,13 +8,13 @@ import pandas as pd
 import pytest
 
 import edgetrain
+from edgetrain.arguments.calls import word_for_python
 from edgetrain.common.entrances import enter_command
 from edgetrain.common.phases import MARK
 from edgetrain.common.reporter import Notes, choose_reporter
 from edgetrain.common.text.addresses import COPIES_PREFIX, find_copies_parent
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import EdgetrainError, UsageError
-from edgetrain.sdk.wording.boundary import word_for_python
 
 TABLE = pd.DataFrame({"heat": range(40), "state": ["on", "off"] * 20, "wind": range(40, 0, -1)})
 spell = word_for_python()(option)

@@ -7,9 +7,9 @@ from types import SimpleNamespace
 import pytest
 from botocore.exceptions import NoCredentialsError
 
-from edgetrain.sdk.cloud import deployed_settings
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.deployed_settings import PROTECTIVE
+from edgetrain.cloud import deployed_settings
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.deployed_settings import PROTECTIVE
 from stacks import last_settings
 
 LAST = {"second_factor": "required", "cloudfront": "no"}

@@ -2,9 +2,9 @@
 
 import pytest
 
+from edgetrain.cloud.outputs import STACKS, stack_names
 from edgetrain.deployment.naming import PREFIX_VARIABLE, checked_prefix, prefix_of
 from edgetrain.errors import UsageError
-from edgetrain.sdk.cloud.outputs import STACKS, stack_names
 
 
 def test_without_it_the_stacks_have_their_default_names(monkeypatch):

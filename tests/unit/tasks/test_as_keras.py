@@ -14,7 +14,7 @@ from edgetrain.federated.weights import decode
 from edgetrain.models.inference.onnx_model import load_onnx_runtime
 from edgetrain.models.runtime.metrics.evaluation import evaluate
 from edgetrain.models.runtime.training_program import TrainingProgram
-from edgetrain.sdk.tasks.settings import list_settings
+from edgetrain.operating.tasks.settings import list_settings
 from edgetrain.tasks.calls import built_model
 from edgetrain.tasks.compiler import building, checking
 from edgetrain.tasks.compiler.checking import check_program

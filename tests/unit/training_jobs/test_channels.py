@@ -9,7 +9,7 @@ from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.datasets.boxes.coco import CocoFolder
 from edgetrain.datasets.boxes.images import ImageSource
 from edgetrain.federated import weights
-from edgetrain.sdk.data.client_data import import_clients
+from edgetrain.importing.client_data import import_clients
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.coco import annotation, jpeg, write
 from tests.helpers.fakes.federation import memory_federation

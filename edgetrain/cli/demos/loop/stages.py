@@ -22,22 +22,22 @@ from edgetrain.cli.demos.loop.device import TASK, Device
 from edgetrain.cli.demos.loop.night_scenes import is_wrong, score, sheet, sights
 from edgetrain.cli.demos.loop.reviewer import review
 from edgetrain.cli.steps import Say, Steps
+from edgetrain.cloud.clouds import poll_interval
+from edgetrain.cloud.connection import Connection
+from edgetrain.cloud.federation import connect
+from edgetrain.cloud.outputs import read_outputs
+from edgetrain.cloud.publisher import connect_publisher
+from edgetrain.cloud.registry import find_model
 from edgetrain.common.reporter import SILENT
 from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.datasets.boxes.images import ImageSource
 from edgetrain.datasets.synthetic.scenes import LABELS, GeneratedScenes
+from edgetrain.documents.general import LoopDocument, TrainingDocument
+from edgetrain.importing.imports import import_task
 from edgetrain.models.detection.baselines import worse_than_constant
-from edgetrain.sdk.cloud.clouds import poll_interval
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.federation import connect
-from edgetrain.sdk.cloud.outputs import read_outputs
-from edgetrain.sdk.data.importing import import_task
+from edgetrain.operating.feedback import connect_feedback
+from edgetrain.runs.trainings import connect_trainings, ended, follow, start_training
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.documents import LoopDocument, TrainingDocument
-from edgetrain.sdk.feedback.access import connect_feedback
-from edgetrain.sdk.fleet.publisher import connect_publisher
-from edgetrain.sdk.models.registry import find_model
-from edgetrain.sdk.runs.trainings import connect_trainings, ended, follow, start_training
 from edgetrain.server.state.fleet.enrolling import enrol
 from edgetrain.server.state.fleet.rollouts import Rollouts
 from edgetrain.tasks.registry import get_task

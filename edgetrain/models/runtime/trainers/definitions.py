@@ -1,7 +1,7 @@
 """Compare and search a trainer's sources without executing them.
 
 A *trainer* is a task's own training code. Its function `export` writes the trained model, for example as ONNX.
-`sdk/models/exports.py` takes that function from the user's local file, which may have been edited since the run.
+`exporting/exports.py` takes that function from the user's local file, which may have been edited since the run.
 `model_change` compares the syntax trees of the trained and the local sources, to notice edits after which the trained
 weights might mean something else.
 

@@ -1,6 +1,6 @@
 """Collect the facts about a central training from RunsBucket, DataBucket, ModelsBucket and SageMaker.
 
-The step WriteTrainingReport reads them at the end of a training, and `sdk/runs/reports.py` at any time. `page.py`,
+The step WriteTrainingReport reads them at the end of a training, and `runs/reports.py` at any time. `page.py`,
 `sections.py` and `cost.py` then turn them into the report. `contracts/central.py` describes the records.
 """
 

@@ -1,6 +1,6 @@
 """Give work to sites, wake them, and end a round's wait for them.
 
-A round (`server/rounds/participants/site_rounds.py`) or an operator's question (`sdk/sites/asking.py`) calls
+A round (`server/rounds/participants/site_rounds.py`) or an operator's question (`operating/sites/asking.py`) calls
 `hand_out`. The API calls `end_wait_if_done` after each site's answer, and the removal or suspension of a site calls
 `stop_waiting_for`.
 

@@ -1,6 +1,6 @@
 """The facts about `facebook/detr-resnet-50`: its origin, licence and classes, and the settings of its conversion.
 
-DETR is a pretrained object detector. `sdk/models/converted_detr.py` downloads its weights, converts them to a
+DETR is a pretrained object detector. `operating/setup/converted_detr.py` downloads its weights, converts them to a
 `model.tflite` with these settings, and makes the files of a version. docs/predictions.md describes how it is used.
 """
 

@@ -23,7 +23,7 @@ from edgetrain.contracts.drift import Counts, Histogram, Reference
 from edgetrain.errors import ApiUnavailable
 from edgetrain.inputs import Sound, Windows
 from edgetrain.models.inference.made_up_inputs import make_self_test
-from edgetrain.sdk.sites.device_policy import read_device_terms
+from edgetrain.owners.site.device_policy import read_device_terms
 from edgetrain.sdk.sites.owner import open_site
 from edgetrain.server.operations.watch_fleet import watch_fleet
 from edgetrain.tables import Category, Columns, Number

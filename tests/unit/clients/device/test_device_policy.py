@@ -10,7 +10,7 @@ import pytest
 from edgetrain.clients.shared.ledger import Ledger
 from edgetrain.contracts import ExamplePrivacy
 from edgetrain.errors import DataInvalid, SiteInvalid
-from edgetrain.sdk.sites.device_policy import terms_of_policy
+from edgetrain.owners.site.device_policy import terms_of_policy
 from edgetrain.sdk.sites.owner import open_site
 from edgetrain.storage.folder import DurableFolder
 from tests.helpers.devices.machines import Client

@@ -13,7 +13,7 @@ from edgetrain.clients.device.running import Pauses, Runner
 from edgetrain.clients.device.sources import StandardInput
 from edgetrain.errors import UsageError
 from edgetrain.inputs.logs import follow
-from edgetrain.sdk.fleet.devices import list_devices
+from edgetrain.operating.fleet.devices import list_devices
 from tests.helpers.fakes.pipes import Pipe
 from tests.helpers.fakes.predictors import use_matrices
 from tests.helpers.meters import (

@@ -17,7 +17,7 @@ from edgetrain.clients.device.state import State, StateFile
 from edgetrain.common import row_keys
 from edgetrain.contracts import ReportRow, Rollout
 from edgetrain.federated.fleet.health import assess_health
-from edgetrain.sdk.fleet.devices import list_devices
+from edgetrain.operating.fleet.devices import list_devices
 from edgetrain.tables import Columns, Number
 from tests.helpers.fakes.disks import full_disk
 from tests.helpers.fakes.images import jpeg

@@ -17,7 +17,7 @@ from edgetrain.clients.device.running import Pauses, Runner
 from edgetrain.clients.device.sources import StandardInput
 from edgetrain.contracts import Lineage, Manifest
 from edgetrain.errors import UsageError
-from edgetrain.sdk.fleet.devices import list_devices
+from edgetrain.operating.fleet.devices import list_devices
 from edgetrain.tables import Columns, Text
 from tests.helpers.devices.features import leave_out
 from tests.helpers.fakes.api import detector

@@ -19,7 +19,7 @@ from edgetrain.contracts import SiteData
 from edgetrain.errors import InputInvalid, UsageError
 from edgetrain.inputs import Sound, Windows
 from edgetrain.models.inference.made_up_inputs import make_self_test
-from edgetrain.sdk.fleet.devices import list_devices
+from edgetrain.operating.fleet.devices import list_devices
 from tests.helpers.devices.features import leave_out
 from tests.helpers.fakes.pipes import Pipe
 from tests.helpers.fakes.predictors import spec_for, use_matrices

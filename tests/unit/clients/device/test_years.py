@@ -26,8 +26,8 @@ from edgetrain.clients.site.courier import Courier
 from edgetrain.clients.site.serving import keep_working
 from edgetrain.contracts import ClientHalf
 from edgetrain.errors import ApiUnavailable
-from edgetrain.sdk.sites import serving
-from edgetrain.sdk.sites.device_policy import terms_of_policy
+from edgetrain.owners.site import serving
+from edgetrain.owners.site.device_policy import terms_of_policy
 from edgetrain.sdk.sites.owner import open_site
 from tests.helpers.devices.machines import Client, Machine
 from tests.helpers.devices.policies import ALLOWING

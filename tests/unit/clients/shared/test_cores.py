@@ -8,8 +8,8 @@ from edgetrain.cli.commands.device_run import run
 from edgetrain.clients.site.policy_file import policy_of
 from edgetrain.errors import SiteInvalid, UsageError
 from edgetrain.models.runtime import programs
-from edgetrain.sdk.sites import serving
-from edgetrain.sdk.sites.checking import find_core_limit
+from edgetrain.owners.site import serving
+from edgetrain.owners.site.checking import find_core_limit
 from edgetrain.sdk.sites.owner import open_site
 from tests.helpers.devices.terms import OWN
 from tests.helpers.fakes.cores import has_cores

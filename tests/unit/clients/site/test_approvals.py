@@ -11,10 +11,10 @@ from edgetrain.contracts import AuditedWork, AuditRecord, SiteStep, StoredFile, 
 from edgetrain.contracts.learners import Trees
 from edgetrain.errors import SiteInvalid
 from edgetrain.federated.learners.registry import add_learner
-from edgetrain.sdk.sites.homes import STATE_FOLDER
-from edgetrain.sdk.sites.need_words import describe_approval
+from edgetrain.operating.sites.need_words import describe_approval
+from edgetrain.owners.site.homes import STATE_FOLDER
+from edgetrain.owners.site.pinning import follow_policy
 from edgetrain.sdk.sites.owner import Site, open_site
-from edgetrain.sdk.sites.pinning import follow_policy
 from edgetrain.storage.folder import DurableFolder
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN

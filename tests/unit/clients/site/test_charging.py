@@ -13,7 +13,7 @@ from edgetrain.contracts import InputSpec, Spent
 from edgetrain.errors import ApiUnavailable, WorkRefused
 from edgetrain.federated.protocol.terms import make_round_terms
 from edgetrain.inputs import Windows
-from edgetrain.sdk.sites.log import read_log
+from edgetrain.owners.site.log import read_log
 from edgetrain.server.state.run_history import read_run_record
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN

@@ -18,11 +18,11 @@ from edgetrain.clients.shared.handing_over import find_output
 from edgetrain.clients.site.places import in_buckets
 from edgetrain.clients.site.policy_file import policy_of
 from edgetrain.clients.site.worker import Worker
+from edgetrain.cloud.connection import Connection
 from edgetrain.contracts import SiteNotes
 from edgetrain.errors import DataFileInvalid, SiteInvalid
-from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.sites import new_policy
-from edgetrain.sdk.sites.in_account import InAccount
+from edgetrain.owners.site import new_policy
+from edgetrain.owners.site.in_account import InAccount
 from edgetrain.storage.base import read_record
 from tests.helpers.fakes.aws import fake_aws
 from tests.helpers.fakes.stores import MemoryStore

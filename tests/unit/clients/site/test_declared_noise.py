@@ -11,9 +11,9 @@ from edgetrain.clients.site.worker import Worker
 from edgetrain.contracts import ClientSettings, ExamplePrivacy, program_hash
 from edgetrain.federated import weights
 from edgetrain.federated.privacy.examples import compute_rdp_epsilon
+from edgetrain.importing.tasks.programs import upload_program
 from edgetrain.models.runtime.trainers.program import load_program
-from edgetrain.sdk.sites.log import read_log
-from edgetrain.sdk.tasks.programs import upload_program
+from edgetrain.owners.site.log import read_log
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file
 from tests.helpers.devices.machines import Client

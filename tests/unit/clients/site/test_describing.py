@@ -24,7 +24,7 @@ from edgetrain.errors import DataFileInvalid, DataInvalid, UsageError
 from edgetrain.models.runtime.alone import train_alone
 from edgetrain.models.runtime.learners import StandaloneProgram
 from edgetrain.models.runtime.metrics.tallies import metrics_on
-from edgetrain.sdk.sites.tasks import write_task
+from edgetrain.operating.sites.tasks import write_task
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.box_sets import write_files

@@ -15,8 +15,8 @@ from edgetrain.datasets.tables.described_options import FollowUp
 from edgetrain.datasets.tables.descriptions import describe
 from edgetrain.errors import SitesFailed
 from edgetrain.inputs.tables.events import EventColumn
-from edgetrain.sdk.sites.asking import Questions
-from edgetrain.sdk.sites.log import read_log
+from edgetrain.operating.sites.asking import Questions
+from edgetrain.owners.site.log import read_log
 from tests.helpers.sites.descriptions import by_name
 from tests.helpers.sites.operator import SITES, Operator
 from tests.helpers.sites.peers import pin_all
@@ -123,7 +123,9 @@ def test_two_sites_do_not_pool(study: Study):
 
 
 def test_small_counts_need_masks_that_are_bound_to_the_question(study: Study, monkeypatch):
-    monkeypatch.setattr("edgetrain.sdk.sites.asking.Masks", lambda **fields: Masks(**fields | {"nonce": "0" * 32}))
+    monkeypatch.setattr(
+        "edgetrain.operating.sites.asking.Masks", lambda **fields: Masks(**fields | {"nonce": "0" * 32})
+    )
     with pytest.raises(SitesFailed, match=r"north, south, west \(masks"):
         study.questions().tally(POOLED)
 

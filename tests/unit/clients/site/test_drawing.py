@@ -16,7 +16,7 @@ from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.federated import weights
 from edgetrain.models.runtime.steps import EvenBatches, batches, examples_trained, steps_of
-from edgetrain.sdk.sites.log import read_log
+from edgetrain.owners.site.log import read_log
 from tests.helpers.fakes.programs import SPEC, ToyProgram
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.sites.operator import Operator, PlayedSite, examples_of

@@ -17,9 +17,9 @@ from edgetrain.datasets.tables.survival_curves import compute_p_value
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.tables.events import EventColumn
 from edgetrain.inputs.tables.matching import find_columns
-from edgetrain.sdk.sites.description_files import save_description
-from edgetrain.sdk.sites.description_words import make_table
-from edgetrain.sdk.sites.tasks import choose_follow_up, list_expected_words
+from edgetrain.operating.sites.description_files import save_description
+from edgetrain.operating.sites.description_words import make_table
+from edgetrain.operating.sites.tasks import choose_follow_up, list_expected_words
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.programs import SPEC

@@ -12,8 +12,8 @@ from edgetrain.clients.shared.audit import AuditLog
 from edgetrain.clients.site.policy_file import policy_of
 from edgetrain.contracts import Invitation, InvitedTask, SiteRow
 from edgetrain.errors import InvalidRunInput, NameTaken, SiteInvalid
-from edgetrain.sdk.sites.asking import choose_sites
-from edgetrain.sdk.sites.homes import Server
+from edgetrain.operating.sites.asking import choose_sites
+from edgetrain.owners.site.homes import Server
 from edgetrain.server.state.fleet.enrolling import Invitations, check_invitation
 from tests.helpers.fakes.devices import API
 from tests.helpers.fakes.programs import SPEC
@@ -184,7 +184,7 @@ def test_a_running_server_takes_a_task_only_when_its_owner_joins_again(monkeypat
 
     monkeypatch.setattr(Server, "tell_courier", lambda *_: None)
     monkeypatch.setattr("edgetrain.clients.site.membership.identity_of", lambda *_: None)
-    monkeypatch.setattr("edgetrain.sdk.sites.serving.keep_working", keep_working)
-    monkeypatch.setattr("edgetrain.sdk.sites.serving.work_once", lambda *given: seen.append([*given[-1].tasks]))
+    monkeypatch.setattr("edgetrain.owners.site.serving.keep_working", keep_working)
+    monkeypatch.setattr("edgetrain.owners.site.serving.work_once", lambda *given: seen.append([*given[-1].tasks]))
     site.serve()
     assert seen == [["toy"], ["toy", "stroke"]]

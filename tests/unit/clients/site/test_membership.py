@@ -25,7 +25,7 @@ from edgetrain.errors import (
     SiteInvalid,
 )
 from edgetrain.federated.sums.tallies import pack_tally
-from edgetrain.sdk.fleet.devices import list_devices
+from edgetrain.operating.fleet.devices import list_devices
 from edgetrain.server.state.fleet.enrolling import add_code
 from edgetrain.storage.folder import FolderStore
 from tests.helpers.fakes.devices import API

@@ -7,7 +7,7 @@ import pytest
 from edgetrain.contracts import SiteDeclaration
 from edgetrain.errors import DataInvalid
 from edgetrain.migrations.folders.sites import FORMAT_KEY
-from edgetrain.sdk.sites.homes import Server
+from edgetrain.owners.site.homes import Server
 from tests.helpers.devices.release_0_8 import CLIENT, STORED, check_fit, replay
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import put_program

@@ -21,7 +21,7 @@ from edgetrain.clients.shared.data import read_examples
 from edgetrain.clients.site.policy_file import read_policy
 from edgetrain.contracts import InvitedTask, SiteData, SitePolicy, TaskPolicy
 from edgetrain.errors import DataFileInvalid, SiteInvalid
-from edgetrain.sdk.sites.checking import ONLY_HERE
+from edgetrain.owners.site.checking import ONLY_HERE
 from edgetrain.tasks.compiler.building import load_or_build
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.project import ROOT

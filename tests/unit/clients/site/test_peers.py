@@ -19,7 +19,7 @@ from edgetrain.errors import InvalidRunInput, MasksDiffer, QuorumNotReached, Sit
 from edgetrain.federated import weights
 from edgetrain.federated.masking.checks import MASKED
 from edgetrain.federated.masking.ring import sign_extend, view_elements
-from edgetrain.sdk.sites.asking import Questions
+from edgetrain.operating.sites.asking import Questions
 from edgetrain.server.api.fleet import members
 from edgetrain.server.api.runs.messages import RunEntry
 from edgetrain.server.api.runs.watched_rounds import WatchedRounds
@@ -428,7 +428,7 @@ def test_descriptions_cannot_be_subtracted(peers: Operator, monkeypatch):
         questions("north", "south")
     with pytest.raises(SiteInvalid, match="answer only with masks"):
         Questions(peers.rows, peers.wake, None, "toy", [*SITES], seconds=600, pause=pytest.fail, is_masked=False)
-    monkeypatch.setattr("edgetrain.sdk.sites.asking.group_of", lambda *_: job.terms.masks.peers)
+    monkeypatch.setattr("edgetrain.operating.sites.asking.group_of", lambda *_: job.terms.masks.peers)
     for ask in (Questions.columns, lambda asked: asked.tally(AGES)):
         with pytest.raises(SitesFailed, match=r"north, south \(cohort"):
             ask(questions("north", "south"))

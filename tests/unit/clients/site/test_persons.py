@@ -11,7 +11,7 @@ from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SiteData, SitePolicy
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.persons import number_persons, person_id
-from edgetrain.sdk.sites.checking import check_task
+from edgetrain.owners.site.checking import check_task
 from tests.helpers.fakes.site_data import spec_of
 from tests.helpers.fakes.tasks import LABELS, edited
 

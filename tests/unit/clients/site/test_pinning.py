@@ -14,7 +14,7 @@ from edgetrain.clients.site.policy_file import read_policy
 from edgetrain.common.x25519 import PRIME, public_text
 from edgetrain.errors import SiteInvalid
 from edgetrain.federated.masking.peers import derive_pairwise_mask, derive_pairwise_seeds
-from edgetrain.sdk.sites import serving
+from edgetrain.owners.site import serving
 from tests.helpers.sites.servers import here, server  # noqa: F401
 
 FILE = Path("owner/site.toml")

@@ -11,7 +11,7 @@ from edgetrain.common.p256 import new_key
 from edgetrain.contracts import REFUSALS
 from edgetrain.errors import RefusalCode
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
-from edgetrain.sdk.sites.log import read_log
+from edgetrain.owners.site.log import read_log
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.sites.operator import Operator
 

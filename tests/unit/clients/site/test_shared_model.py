@@ -10,7 +10,7 @@ from edgetrain.contracts import Manifest, PublishModelRequest, SharedModel, Site
 from edgetrain.contracts.deletions import DeletionMark
 from edgetrain.contracts.versions import VersionAccess
 from edgetrain.errors import ApiUnavailable, SiteInvalid
-from edgetrain.sdk.sites.shared_model import SharedDownload, find_last_run
+from edgetrain.owners.site.shared_model import SharedDownload, find_last_run
 from edgetrain.server.rounds.publish_model import publish_model
 from edgetrain.server.state.fleet.suspensions import suspend_site
 from edgetrain.storage.base import read_record, write_record

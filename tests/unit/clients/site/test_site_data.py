@@ -17,8 +17,8 @@ from edgetrain.contracts import InputSpec, SiteData, TensorSpec
 from edgetrain.datasets import class_layout
 from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import DataFileInvalid
-from edgetrain.sdk.data.client_data import import_clients
-from edgetrain.sdk.tasks.proposals import open_or_generate_task
+from edgetrain.importing.client_data import import_clients
+from edgetrain.importing.tasks.proposals import open_or_generate_task
 from edgetrain.tables import Columns, Date
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes import box_sets

@@ -15,8 +15,8 @@ from edgetrain.common import row_keys
 from edgetrain.contracts import PublishModelRequest, ReportedRound, RunInput, SiteNotes, SiteOutcome
 from edgetrain.errors import ApiUnavailable, ColumnsDiffer, InvalidRunInput, QuorumNotReached
 from edgetrain.federated import weights
-from edgetrain.sdk.runs.inputs import compose
-from edgetrain.sdk.sites.log import read_log
+from edgetrain.owners.site.log import read_log
+from edgetrain.runs.inputs import compose
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports.page import report
 from edgetrain.server.reports.reproduce import federate_command

@@ -15,7 +15,7 @@ from edgetrain.errors import SiteInvalid, WorkRefused
 from edgetrain.federated.sums.tallies import sum_tallies
 from edgetrain.models.runtime.metrics import tallies, tally_layout
 from edgetrain.models.runtime.metrics.score_histograms import histogram_size
-from edgetrain.sdk.sites.asking import Questions
+from edgetrain.operating.sites.asking import Questions
 from edgetrain.server.rounds.participants import site_rounds
 from edgetrain.server.state.fleet.site_work import outcomes_of, tallies_in
 from edgetrain.server.state.run_history import read_run_record

@@ -8,7 +8,7 @@ from edgetrain import keys, limits
 from edgetrain.clients.shared import layout, rules
 from edgetrain.contracts import SiteStep
 from edgetrain.errors import ApiUnavailable, TransferUnfinished, WorkRefused
-from edgetrain.sdk.data.erasure.updates import plan_run_erasure
+from edgetrain.operating.erasure.updates import plan_run_erasure
 from edgetrain.storage.parts import delete_parts, part_key
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.sites.operator import Operator, PlayedSite

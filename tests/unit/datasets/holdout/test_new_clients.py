@@ -11,9 +11,9 @@ from edgetrain.datasets.holdout import new_clients
 from edgetrain.datasets.holdout.new_clients import draw_test_clients
 from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
+from edgetrain.importing.client_data import store_clients
+from edgetrain.importing.task_data import make_current
 from edgetrain.inputs import Sound, Windows
-from edgetrain.sdk.data.client_data import store_clients
-from edgetrain.sdk.data.task_data import make_current
 from tests.helpers.fakes.federation import memory_federation
 from tests.helpers.fakes.tasks import edited
 

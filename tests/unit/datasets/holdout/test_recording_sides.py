@@ -8,10 +8,10 @@ import soundfile
 from edgetrain.contracts import InputSpec, TaskOrigin, TensorSpec
 from edgetrain.datasets.options import DataOptions
 from edgetrain.federated import weights
+from edgetrain.importing.client_data import import_clients
+from edgetrain.importing.side_history import SideHistory
+from edgetrain.importing.stored_sides import find_sides
 from edgetrain.inputs import Sound, Windows
-from edgetrain.sdk.data.client_data import import_clients
-from edgetrain.sdk.data.side_history import SideHistory
-from edgetrain.sdk.data.stored_sides import find_sides
 from tests.helpers.fakes.federation import memory_federation
 from tests.helpers.fakes.tasks import edited
 
@@ -47,7 +47,7 @@ class Imports:
 @pytest.fixture(params=[None, TaskOrigin(kind="public")], ids=["together", "apart"])
 def imports(request, tmp_path, monkeypatch):
     imports = Imports(tmp_path, request.param)
-    monkeypatch.setattr("edgetrain.sdk.data.client_data.update_history", lambda *_: imports.history)
+    monkeypatch.setattr("edgetrain.importing.client_data.update_history", lambda *_: imports.history)
     return imports
 
 

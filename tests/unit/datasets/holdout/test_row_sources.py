@@ -6,6 +6,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from edgetrain.arguments.given import gather_arguments
+from edgetrain.arguments.opening import task_and_data
 from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import TensorSpec
 from edgetrain.datasets.arrays.client_files import NpzSource
@@ -19,8 +21,6 @@ from edgetrain.inputs.tables.packed import PackedColumn, Piece
 from edgetrain.inputs.tables.persons import person_id, person_keys
 from edgetrain.inputs.tables.table import Table
 from edgetrain.notes import has_code
-from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.arguments.opening import task_and_data
 from edgetrain.tables import Columns, Number
 from edgetrain.tasks.example_identity import hash_rows
 from tests.helpers.fakes.tables import table_source, tables_in

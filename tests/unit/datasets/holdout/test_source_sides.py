@@ -16,10 +16,10 @@ from edgetrain.datasets.holdout.whole_clients import ClientChoice
 from edgetrain.datasets.sources import ClientPart, ClientSource
 from edgetrain.errors import UsageError
 from edgetrain.federated import weights
-from edgetrain.sdk.data.client_data import import_clients
-from edgetrain.sdk.data.client_tests import hold_out
-from edgetrain.sdk.data.task_data import make_current, store_index
-from edgetrain.sdk.models.trained_examples import TrainedExamples
+from edgetrain.importing.client_data import import_clients
+from edgetrain.importing.client_tests import hold_out
+from edgetrain.importing.task_data import make_current, store_index
+from edgetrain.predicting.trained_examples import TrainedExamples
 from edgetrain.storage.base import write_record
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.federation import memory_federation

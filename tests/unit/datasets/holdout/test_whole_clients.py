@@ -7,6 +7,8 @@ import pandas as pd
 import pytest
 from scipy import stats
 
+from edgetrain.arguments.given import gather_arguments
+from edgetrain.arguments.opening import task_and_data
 from edgetrain.common.intervals import DOUBT, SKEW, Z, estimate_share
 from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import TensorSpec
@@ -16,15 +18,13 @@ from edgetrain.datasets.holdout.whole_clients import ClientChoice
 from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
 from edgetrain.federated import weights
+from edgetrain.importing.client_data import store_clients
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.detection.findings import findings_in
 from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
 from edgetrain.models.evaluation.verdicts import verdict_of
 from edgetrain.models.runtime.metrics.assessing import assess_answers
-from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.arguments.opening import task_and_data
-from edgetrain.sdk.data.client_data import store_clients
-from edgetrain.sdk.data.erasure.successors import store_successor
+from edgetrain.operating.erasure.successors import store_successor
 from edgetrain.tables import Columns, Number
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes import coco

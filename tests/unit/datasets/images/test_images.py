@@ -15,7 +15,7 @@ from edgetrain.datasets.boxes.images import ImageSource
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes, draw_scene
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.federated import weights
-from edgetrain.sdk.data.client_data import import_clients
+from edgetrain.importing.client_data import import_clients
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.federation import OUTPUTS, memory_federation
 from tests.helpers.fakes.images import PNG_SIGNATURE, chunk

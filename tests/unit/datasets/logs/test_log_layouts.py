@@ -22,7 +22,7 @@ from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.models.inference.counting import Monitor
 from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.inference.references import build_reference
-from edgetrain.sdk.models.answering import predict_from_files
+from edgetrain.predicting.answering import predict_from_files
 from tests.helpers.data_kinds import declare
 from tests.helpers.fakes.box_sets import write_files
 from tests.helpers.fakes.predictors import use_matrices

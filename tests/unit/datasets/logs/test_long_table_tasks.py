@@ -5,14 +5,14 @@ import pandas as pd
 import pytest
 
 from edgetrain import DataOptions
+from edgetrain.arguments.given import Given
+from edgetrain.arguments.tables import convert_series
 from edgetrain.datasets.from_options import open_named_data
 from edgetrain.datasets.kinds import TaskRequest
 from edgetrain.datasets.logs.propose import propose_task
 from edgetrain.datasets.one_client import make_reader_task
 from edgetrain.inputs.tables.inputs import not_measured
 from edgetrain.inputs.tables.reading import Reading, read_table
-from edgetrain.sdk.arguments.given import Given
-from edgetrain.sdk.arguments.tables import convert_series
 from tests.helpers.meters import describe_forecaster
 
 TIMES = pd.date_range("2024-03-01", periods=120, freq="h")

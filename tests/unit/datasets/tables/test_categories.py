@@ -6,7 +6,7 @@ import pytest
 from edgetrain import DataOptions
 from edgetrain.datasets.tables.frames import convert_to_table
 from edgetrain.errors import DataFileInvalid
-from edgetrain.sdk.tasks.proposals import open_or_generate_task
+from edgetrain.importing.tasks.proposals import open_or_generate_task
 from edgetrain.tables import Category, Columns, Number
 from edgetrain.tasks.base import columns_of
 

@@ -10,7 +10,7 @@ from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.tables.files import TableOptions, Tables
 from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.datasets.tables.survey import survey_tables
-from edgetrain.sdk.tasks.proposals import open_or_generate_task
+from edgetrain.importing.tasks.proposals import open_or_generate_task
 from edgetrain.tasks.base import columns_of
 from tests.helpers.fakes.site_data import real
 from tests.helpers.fakes.tasks import edited

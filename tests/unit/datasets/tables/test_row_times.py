@@ -14,9 +14,9 @@ from edgetrain.datasets.holdout.train_test_split import ImportHoldOut
 from edgetrain.datasets.one_client import make_reader_task
 from edgetrain.datasets.tables.row_times import RowClocks
 from edgetrain.errors import DataFileInvalid
+from edgetrain.importing.client_data import import_clients
 from edgetrain.inputs.tables.columns import Columns, Date, Number
 from edgetrain.inputs.tables.reading import Reading, read_table
-from edgetrain.sdk.data.client_data import import_clients
 from tests.helpers.fakes.federation import memory_federation
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.fakes.tables import table_source

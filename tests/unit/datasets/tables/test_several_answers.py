@@ -9,6 +9,8 @@ import pytest
 from PIL import Image
 
 from edgetrain import DataOptions, get_task, new_task, update_task
+from edgetrain.arguments.given import gather_arguments
+from edgetrain.arguments.opening import task_and_data
 from edgetrain.clients.shared.data import read_examples
 from edgetrain.common.reporter import Notes
 from edgetrain.contracts import SiteData
@@ -18,9 +20,7 @@ from edgetrain.datasets.task_editing import TaskFile
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.tables.examples import Form
 from edgetrain.inputs.tables.table import table_of_frame
-from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.arguments.opening import task_and_data
-from edgetrain.sdk.sites.tasks import require_one_label
+from edgetrain.operating.sites.tasks import require_one_label
 from tests.helpers.fakes.programs import SPEC
 
 ROWS = 120

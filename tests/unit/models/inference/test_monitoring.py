@@ -8,6 +8,8 @@ import pytest
 from PIL import Image
 
 from edgetrain import keys, limits
+from edgetrain.cloud.registry import stage_files
+from edgetrain.exporting.saved_files import update_model_folder
 from edgetrain.federated.fleet.coverage import list_outside
 from edgetrain.federated.fleet.histograms import add_counts, compute_edge, list_differences
 from edgetrain.inputs import Images, Sound, Windows
@@ -21,8 +23,6 @@ from edgetrain.models.inference.raw_inputs import name_reference_columns
 from edgetrain.models.inference.reading import read_body
 from edgetrain.models.inference.references import sample_reference
 from edgetrain.sdk.models.predicting import predict
-from edgetrain.sdk.models.registry import stage_files
-from edgetrain.sdk.models.saved_files import update_model_folder
 from edgetrain.tables import Category, Columns, Date, Number, Text
 from tests.helpers.fakes.echoes import detections
 from tests.helpers.fakes.predictors import spec_for, use_matrices, write_version

@@ -10,7 +10,7 @@ from edgetrain.errors import ExtraMissing, InputInvalid, UsageError
 from edgetrain.inputs.tables import tokens
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import JSON, read_body
-from edgetrain.sdk.models.inputs import read_parts
+from edgetrain.predicting.inputs import read_parts
 from tests.helpers.fakes.predictors import use_matrices, write_notes
 
 

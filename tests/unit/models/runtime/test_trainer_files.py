@@ -18,13 +18,13 @@ from edgetrain import keys, limits
 from edgetrain.clients.device.allowed_code import identify_code
 from edgetrain.common.delivery import Delivery
 from edgetrain.errors import ProgramInvalid, TaskChanged, TaskInvalid
+from edgetrain.importing.tasks.changes import is_outdated
+from edgetrain.importing.tasks.programs import upload_program
 from edgetrain.models.runtime.trainers.code import Code
 from edgetrain.models.runtime.trainers.modules import anew
 from edgetrain.models.runtime.trainers.named_files import remarks_on_files
 from edgetrain.models.runtime.trainers.own_folder import OwnFolder
 from edgetrain.models.runtime.trainers.program import load_program
-from edgetrain.sdk.tasks.changes import is_outdated
-from edgetrain.sdk.tasks.programs import upload_program
 from edgetrain.server.state.trainer_files import delivery_from, store_files
 from edgetrain.storage.folder import FolderStore
 from edgetrain.tasks.compiler.building import load_or_build

@@ -13,7 +13,7 @@ from edgetrain.contracts import InputSpec, RunRecord, TaskSpec
 from edgetrain.federated.weights import decode
 from edgetrain.models.warm_start.carry import plan_carry
 from edgetrain.models.warm_start.layers import CannotCarry
-from edgetrain.sdk.runs.planning import check_as_caller
+from edgetrain.runs.planning import check_as_caller
 from edgetrain.server.state.run_context import StoredContext
 from edgetrain.server.validation.plan import check_plan
 from edgetrain.tables import Columns, Number

@@ -7,11 +7,11 @@ import pytest
 
 import edgetrain
 from edgetrain import __version__
+from edgetrain.cloud.changes import REFUSALS, USAGE_REFUSALS
 from edgetrain.common import row_keys
 from edgetrain.contracts import DeviceReport, DeviceRow, ReportRow
 from edgetrain.contracts.changes import StoredChange
 from edgetrain.deployment.handlers import route_entry
-from edgetrain.sdk.users.changes import REFUSALS, USAGE_REFUSALS
 from edgetrain.server.api.changes.sentences import DEEDS, REASONS
 from edgetrain.server.api.http import CHANGES_TABLE
 from edgetrain.server.api.refusals import CODES

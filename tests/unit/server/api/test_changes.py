@@ -9,12 +9,12 @@ from typing import Any
 import pytest
 
 from edgetrain import limits
+from edgetrain.cloud.changes import read_changes
 from edgetrain.common import row_keys
 from edgetrain.contracts import Contract
 from edgetrain.contracts.changes import Change
 from edgetrain.deployment.handlers import route_entry
 from edgetrain.errors import ApiRefused, TransientError, UsageError
-from edgetrain.sdk.users.changes import read_changes
 from edgetrain.server.api.changes.recording import Recorder
 from edgetrain.server.api.http import CHANGES_TABLE, Request, Response, fresh, utc
 from edgetrain.server.api.routes import ROUTES

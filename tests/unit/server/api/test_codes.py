@@ -14,7 +14,7 @@ from edgetrain.common.p256 import new_key, public_pem
 from edgetrain.contracts import EnrolmentRow, InvitedSite
 from edgetrain.errors import ApiRefused, DeviceNotFound, UsageError
 from edgetrain.federated.fleet.codes import new_code, secret_of
-from edgetrain.sdk.fleet import devices as commands
+from edgetrain.operating.fleet import devices as commands
 from edgetrain.server.api.http import utc
 from edgetrain.server.state.fleet.enrolling import enrol
 from edgetrain.storage.rows import TableRows

@@ -21,7 +21,7 @@ from edgetrain.deployment.handlers.route_entry import serve_authoriser
 from edgetrain.federated.fleet.codes import secret_of
 from edgetrain.federated.fleet.selection import make_selector
 from edgetrain.federated.fleet.tokens import new_token, read_token
-from edgetrain.sdk.fleet.devices import list_devices
+from edgetrain.operating.fleet.devices import list_devices
 from edgetrain.server.api.devices.authorise_device import authorise_device
 from edgetrain.server.api.devices.enrol_device import ID_DIGITS
 from tests.helpers.api.openapi import schema_of

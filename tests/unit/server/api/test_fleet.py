@@ -31,9 +31,9 @@ from edgetrain.errors import (
     TransientError,
     UsageError,
 )
-from edgetrain.sdk.fleet import devices as commands
-from edgetrain.sdk.fleet.participants import restore
-from edgetrain.sdk.sites.asking import choose_sites
+from edgetrain.operating.fleet import devices as commands
+from edgetrain.operating.fleet.participants import restore
+from edgetrain.operating.sites.asking import choose_sites
 from edgetrain.server.api.devices.get_site_work import get_site_work
 from edgetrain.server.api.http import Request
 from edgetrain.server.api.rounds.contributions import sender_of

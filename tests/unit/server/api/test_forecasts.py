@@ -17,7 +17,7 @@ from edgetrain.federated.fleet.drift import advance_watch
 from edgetrain.inputs.logs.summaries import summarize
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.references import sample_reference
-from edgetrain.sdk.models.at_endpoint import predict_at_endpoint
+from edgetrain.predicting.at_endpoint import predict_at_endpoint
 from tests.helpers.api.bad_requests import sent
 from tests.helpers.api.openapi import schema_of
 from tests.helpers.fakes.predictors import use_matrices

@@ -10,10 +10,10 @@ from edgetrain.contracts.learners import Trees
 from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.errors import PermanentError, UsageError
 from edgetrain.federated.learners.registry import add_learner
+from edgetrain.importing.task_data import import_data
+from edgetrain.importing.tasks.programs import upload_program
 from edgetrain.models.runtime.labels import CHECKS
-from edgetrain.sdk.data.task_data import import_data
-from edgetrain.sdk.runs.planning import plan
-from edgetrain.sdk.tasks.programs import upload_program
+from edgetrain.runs.planning import plan
 from edgetrain.server.api.runs import watched_rounds
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.history.redaction import redact_run

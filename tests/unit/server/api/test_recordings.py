@@ -26,8 +26,8 @@ from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.raw_inputs import complete_spec
 from edgetrain.models.inference.self_test import load_tested
-from edgetrain.sdk.models.answering import predict_in_batches
-from edgetrain.sdk.models.at_endpoint import predict_at_endpoint
+from edgetrain.predicting.answering import predict_in_batches
+from edgetrain.predicting.at_endpoint import predict_at_endpoint
 from edgetrain.server.comparison.on_test_set import NotComparable, convert_inputs
 from tests.helpers.api.bad_requests import sent
 from tests.helpers.api.openapi import schema_of

@@ -5,7 +5,7 @@ import pytest
 
 from edgetrain import limits
 from edgetrain.contracts import Encoding
-from edgetrain.sdk.data.encoding import select_client_counts
+from edgetrain.importing.encoding import select_client_counts
 from edgetrain.server.state.current_task import read_index, replace_index
 from tests.helpers.api.console import Console
 from tests.helpers.fakes.programs import SPEC

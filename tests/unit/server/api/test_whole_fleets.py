@@ -11,8 +11,8 @@ from edgetrain.common import row_keys
 from edgetrain.contracts import Availability, CheckIn, DeviceReport, ReportRow
 from edgetrain.errors import ApiRefused, DeviceNotFound, NameTaken, UsageError
 from edgetrain.migrations.deployment.device_indexes import index_names
-from edgetrain.sdk.fleet import devices as commands
-from edgetrain.sdk.fleet import participants, whole_fleets
+from edgetrain.operating.fleet import devices as commands
+from edgetrain.operating.fleet import participants, whole_fleets
 from edgetrain.server.api.http import utc
 from tests.helpers.api.console import JOINED, Console
 from tests.helpers.api.every_route import join

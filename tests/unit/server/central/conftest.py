@@ -8,7 +8,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.contracts import StartedTraining, StartTrainingRequest
 from edgetrain.federated import weights
-from edgetrain.sdk.data.task_data import import_data
+from edgetrain.importing.task_data import import_data
 from edgetrain.server.central.start_training import Platform, start_training
 from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.state.central.promotions import Promotions

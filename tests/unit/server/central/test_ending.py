@@ -20,10 +20,10 @@ from edgetrain.contracts import (
     TrainingRequest,
 )
 from edgetrain.errors import DataInvalid, InvalidRunInput, ObjectNotFound
+from edgetrain.importing.task_data import make_current
+from edgetrain.importing.tasks.programs import upload_program
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.runtime.frozen import Measured
-from edgetrain.sdk.data.task_data import make_current
-from edgetrain.sdk.tasks.programs import upload_program
 from edgetrain.server.central.ending import fail_training, reject_model
 from edgetrain.server.central.promote_model import promote_model
 from edgetrain.server.central.register_model import register_model

@@ -16,7 +16,7 @@ from edgetrain.datasets.boxes.coco import CocoFolder
 from edgetrain.datasets.boxes.images import ImageSource
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes, draw_scene
 from edgetrain.errors import InvalidRunInput
-from edgetrain.sdk.data.client_data import import_clients
+from edgetrain.importing.client_data import import_clients
 from edgetrain.server.central.held_out_feedback import find_held_out
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.federation import memory_federation

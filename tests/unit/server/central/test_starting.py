@@ -10,7 +10,7 @@ from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.datasets.boxes.images import ImageSource
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes
 from edgetrain.errors import DataNotFound, InvalidRunInput, ModelNotFound, RunInputDiffers
-from edgetrain.sdk.data.client_data import import_clients
+from edgetrain.importing.client_data import import_clients
 from edgetrain.tasks.registry import get_task
 from tests.helpers.central import PLATFORM
 from tests.helpers.fakes.federation import memory_federation

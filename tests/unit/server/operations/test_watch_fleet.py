@@ -23,7 +23,7 @@ from edgetrain.contracts.drift import (
 )
 from edgetrain.errors import DataInvalid, DataNotFound, DeviceNotFound, TransientError
 from edgetrain.federated.fleet.drift_words import describe_drift
-from edgetrain.sdk.fleet.devices import accept_drift, list_devices
+from edgetrain.operating.fleet.devices import accept_drift, list_devices
 from edgetrain.server.operations import health_sweep, signals
 from edgetrain.server.operations.allowance import Allowance
 from edgetrain.server.operations.watch_fleet import watch_fleet

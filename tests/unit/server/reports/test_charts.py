@@ -139,7 +139,7 @@ def test_numbers_are_short_and_true_at_any_magnitude() -> None:
 
 
 def test_a_plot_has_all_its_lines_and_labels_at_any_magnitude() -> None:
-    from edgetrain.sdk.runs.history_plot import history_figure
+    from edgetrain.runs.history_plot import history_figure
 
     for values in [*draw_series((-12, 5, 15))][::5]:
         history = dict.fromkeys(("mae", "personal_mae", "global_mae", "train_loss"), np.array(values))

@@ -6,10 +6,10 @@ from dataclasses import replace
 import pytest
 
 from edgetrain import keys
+from edgetrain.cloud.federation import Federation as Deployed
 from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.contracts import EvaluatedRound, RunRecord
-from edgetrain.sdk.cloud.federation import Federation as Deployed
-from edgetrain.sdk.runs.planning import plan
+from edgetrain.runs.planning import plan
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports import planning
 from edgetrain.server.reports.costs import CostLine, cost_of

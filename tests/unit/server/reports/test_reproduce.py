@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from edgetrain.cli.commands.federate import federate
 from edgetrain.cli.groups import Commands
 from edgetrain.contracts import RunInput
-from edgetrain.sdk.runs.inputs import compose
+from edgetrain.runs.inputs import compose
 from edgetrain.server.reports.reproduce import federate_command
 from edgetrain.server.validation.run_options import OPTIONS
 

@@ -12,7 +12,7 @@ from edgetrain.common.p256 import new_key
 from edgetrain.contracts import Availability, CheckIn, DeviceRow, InviteDevicesRequest, RunRecord, Ticket
 from edgetrain.errors import QuorumNotReached
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
-from edgetrain.sdk.runs.awaited_devices import name_awaited_devices
+from edgetrain.runs.awaited_devices import name_awaited_devices
 from edgetrain.server.api.http import Request
 from edgetrain.server.api.rounds.get_next_task import get_next_task
 from edgetrain.server.api.runs.watched_rounds import WatchedRounds

@@ -8,6 +8,7 @@ import pytest
 from scipy.special import softmax
 
 from edgetrain import keys
+from edgetrain.cloud.registry import verify_model
 from edgetrain.contracts import DataIndex, PublishModelRequest, RoundRequest, ServedPointer, TaskOrigin, TaskSpec
 from edgetrain.contracts.drift import Reference
 from edgetrain.contracts.versions import VersionAccess
@@ -15,10 +16,8 @@ from edgetrain.errors import InvalidRunInput, UsageError
 from edgetrain.federated.weights import decode
 from edgetrain.models.evaluation.comparison import warn_about
 from edgetrain.models.evaluation.verdicts import CHOSEN_THRESHOLDS, UNMEASURED_THRESHOLDS, verdict_on
+from edgetrain.runs.privacy.budgets import read_privacy
 from edgetrain.sdk.models.choosing_thresholds import publish_thresholds
-from edgetrain.sdk.models.registry import verify_model
-from edgetrain.sdk.privacy.budgets import read_privacy
-from edgetrain.sdk.simulation.federation import wrap_as_federation
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports.page import report
 from edgetrain.server.rounds.best_round import choose_best_round
@@ -30,6 +29,7 @@ from edgetrain.server.state.live_version import read_manifest
 from edgetrain.server.state.run_context import StoredContext
 from edgetrain.server.state.version_access import is_open
 from edgetrain.server.validation.run import check_run
+from edgetrain.simulation.federation import wrap_as_federation
 from edgetrain.storage.base import read_record, write_record
 from tests.helpers.fakes.programs import SPEC, ToyProgram, ToyPrograms
 from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program

@@ -14,7 +14,7 @@ from edgetrain import keys
 from edgetrain.contracts import CountedUpdates, EvaluatedRound, RunRecord
 from edgetrain.errors import InvalidRunInput, QuorumNotReached
 from edgetrain.federated import strategies, weights
-from edgetrain.sdk.runs.strategies import upload_strategy
+from edgetrain.runs.strategies import upload_strategy
 from edgetrain.server.rounds.verification.verify_run import verify_run
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN, Federation, put_program

@@ -7,7 +7,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.contracts import Deletion, ExpireUpdatesRequest
 from edgetrain.errors import DataNotFound
-from edgetrain.sdk.data.erasure.erase import erase_client
+from edgetrain.operating.erasure.erase import erase_client
 from edgetrain.server.rounds.expire_updates import DAY_SECONDS, expire_updates
 from edgetrain.server.rounds.verification.verify_run import verify_run
 from edgetrain.server.state.deletions import content_of, delete_content

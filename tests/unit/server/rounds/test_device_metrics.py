@@ -31,7 +31,7 @@ from edgetrain.federated.sums.tallies import pack_tally, sum_tallies
 from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.models.runtime.metrics import tallies
 from edgetrain.models.runtime.metrics.tally_parts import counted_mean
-from edgetrain.sdk.data.erasure.updates import plan_run_erasure
+from edgetrain.operating.erasure.updates import plan_run_erasure
 from edgetrain.server.api.http import Request
 from edgetrain.server.api.rounds.get_next_task import get_next_task
 from edgetrain.server.history.reading import read_facts

@@ -11,8 +11,8 @@ from edgetrain import keys
 from edgetrain.contracts import PublishModelRequest
 from edgetrain.errors import DataNotFound
 from edgetrain.federated import weights
-from edgetrain.sdk.data.erasure.erase import erase_client
-from edgetrain.sdk.data.erasure.updates import plan_run_erasure
+from edgetrain.operating.erasure.erase import erase_client
+from edgetrain.operating.erasure.updates import plan_run_erasure
 from edgetrain.server.rounds.publish_model import publish_model
 from edgetrain.server.rounds.verification.verify_run import verify_run
 from tests.helpers.fakes.federation import memory_federation

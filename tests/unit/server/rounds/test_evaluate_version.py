@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
+from edgetrain.cloud.registry import describe_model, find_model
 from edgetrain.contracts import (
     InputSpec,
     Manifest,
@@ -19,16 +20,13 @@ from edgetrain.contracts.evaluations import OWN_TEST_SET
 from edgetrain.errors import InvalidRunInput, ModelNotFound, RunInputDiffers
 from edgetrain.federated import weights
 from edgetrain.federated.weights import decode
+from edgetrain.importing.tasks.programs import current_program
 from edgetrain.inputs import Windows
 from edgetrain.models.evaluation.evaluations import describe_run_evaluation, join_evaluations
 from edgetrain.models.runtime.central import Point
 from edgetrain.models.runtime.metrics.evaluation import evaluate
-from edgetrain.sdk.models.registry import describe_model, find_model
-from edgetrain.sdk.privacy.budgets import read_privacy
-from edgetrain.sdk.privacy.evaluations import check_evaluation
-from edgetrain.sdk.runs import comparing
-from edgetrain.sdk.simulation.federation import wrap_as_federation
-from edgetrain.sdk.tasks.programs import current_program
+from edgetrain.runs.privacy.budgets import read_privacy
+from edgetrain.runs.privacy.evaluations import check_evaluation
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports.page import report
 from edgetrain.server.rounds.evaluate_model import evaluate_model
@@ -36,6 +34,8 @@ from edgetrain.server.rounds.publish_model import publish_model
 from edgetrain.server.rounds.verification.verify_run import verify_run
 from edgetrain.server.state.evaluation_plans import plan_evaluation
 from edgetrain.server.state.run_history import read_run_record
+from edgetrain.simulation import comparing
+from edgetrain.simulation.federation import wrap_as_federation
 from edgetrain.storage.base import read_record
 from tests.helpers.fakes.devices import Deployment
 from tests.helpers.fakes.federation import MemoryExecutions

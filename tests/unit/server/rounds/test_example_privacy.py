@@ -13,10 +13,10 @@ from edgetrain.federated.privacy.conditions import list_caveats, list_version_co
 from edgetrain.federated.privacy.examples import compute_tight_epsilon
 from edgetrain.federated.protocol.terms import make_round_terms
 from edgetrain.inputs import Windows
-from edgetrain.sdk.privacy.budgets import read_privacy, set_budget
-from edgetrain.sdk.runs.inputs import compose
-from edgetrain.sdk.runs.planning import plan
-from edgetrain.sdk.runs.records import read_run
+from edgetrain.runs.inputs import compose
+from edgetrain.runs.planning import plan
+from edgetrain.runs.privacy.budgets import read_privacy, set_budget
+from edgetrain.runs.records import read_run
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports.page import report
 from tests.helpers.fakes.programs import CENTRED, SPEC

@@ -5,9 +5,8 @@ import pytest
 from edgetrain import keys
 from edgetrain.contracts import DatasetPointer, Lineage, PublishModelRequest, RoundRequest, TrainClientRequest
 from edgetrain.errors import InvalidRunInput
+from edgetrain.importing.trained_tests import add_private_runs
 from edgetrain.models.evaluation.comparison import compare_versions
-from edgetrain.sdk.data.trained_tests import add_private_runs
-from edgetrain.sdk.simulation.federation import wrap_as_federation
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.rounds.evaluate_model import evaluate_model
 from edgetrain.server.rounds.publish_model import publish_model
@@ -19,6 +18,7 @@ from edgetrain.server.state.live_version import read_manifest
 from edgetrain.server.state.run_history import read_run_record
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.server.validation.new_tests import find_known_tests
+from edgetrain.simulation.federation import wrap_as_federation
 from tests.helpers.rounds.federation import RUN
 
 #: The first 15 of the 40 test examples.

@@ -22,7 +22,7 @@ from edgetrain.federated.protocol.terms import make_round_terms
 from edgetrain.federated.sums.aggregation import Update
 from edgetrain.models.runtime.programs import check_named
 from edgetrain.models.runtime.updates import make_update
-from edgetrain.sdk.data.erasure.updates import plan_run_erasure
+from edgetrain.operating.erasure.updates import plan_run_erasure
 from edgetrain.server.rounds.publish_model import publish_model
 from edgetrain.server.rounds.train_client import ProgramCache
 from edgetrain.server.rounds.verification.verify_run import verify_run

@@ -3,16 +3,16 @@
 import numpy as np
 import pytest
 
+from edgetrain.cloud.registry import describe_model, find_model
 from edgetrain.contracts import DataIndex, Lineage, Manifest, TaskOrigin
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.privacy.audience import describe_api_audience
 from edgetrain.federated.privacy.measurements import explain_uncovered
-from edgetrain.sdk.models.registry import describe_model, find_model
-from edgetrain.sdk.simulation.federation import wrap_as_federation
 from edgetrain.server.comparison.on_test_set import measure_live
 from edgetrain.server.state.current_task import read_index
 from edgetrain.server.state.lapses import apply_lapse
 from edgetrain.server.state.run_history import read_run_record
+from edgetrain.simulation.federation import wrap_as_federation
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.fakes.schedules import DEVICES, Scheduled
 from tests.helpers.rounds.federation import Federation, put_data, put_program

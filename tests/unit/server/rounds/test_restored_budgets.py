@@ -7,12 +7,12 @@ import pytest
 from edgetrain.contracts import PrivacyBudget, RoundRequest, RunShare
 from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent, SpendingUnconfirmed
 from edgetrain.federated.privacy.accounting import compute_epsilon
-from edgetrain.sdk.privacy.budgets import read_privacy, set_budget, set_lost_epsilon
-from edgetrain.sdk.simulation.federation import wrap_as_federation
+from edgetrain.runs.privacy.budgets import read_privacy, set_budget, set_lost_epsilon
 from edgetrain.server.rounds.reserve_privacy import reserve_privacy
 from edgetrain.server.state.budget_copies import change_budget, mark_restore
 from edgetrain.server.state.run_context import StoredContext
 from edgetrain.server.validation.plan import check_plan
+from edgetrain.simulation.federation import wrap_as_federation
 from tests.helpers.rounds.federation import Federation
 
 #: Four such rounds have epsilon 1.99, and eight 2.94.

@@ -9,10 +9,10 @@ from edgetrain import keys
 from edgetrain.contracts import DataIndex, Manifest, PublishModelRequest, TensorSpec
 from edgetrain.contracts.datasets import CLIENT_FOLDS, KNOWN_CLIENTS
 from edgetrain.federated import weights
+from edgetrain.importing.task_data import store_part
 from edgetrain.inputs import Sound
 from edgetrain.models.evaluation.verdicts import read_published_result, verdict_on
 from edgetrain.models.runtime.metrics.client_folds import deal_clients
-from edgetrain.sdk.data.task_data import store_part
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports.page import report
 from edgetrain.server.rounds import run_folds

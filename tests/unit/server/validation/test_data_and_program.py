@@ -7,8 +7,8 @@ import pytest
 from edgetrain.contracts import DataIndex, Encoding, FileEntry, TensorSpec
 from edgetrain.datasets.option_fields import DATA_OPTIONS
 from edgetrain.errors import TaskChanged
+from edgetrain.importing.tasks.changes import task_of_data
 from edgetrain.inputs.registry import list_formats
-from edgetrain.sdk.tasks.changes import task_of_data
 from edgetrain.server.validation.data_and_program import check_belong, difference, import_command
 from edgetrain.tasks.files.starter import OwnTask
 from edgetrain.tasks.registry import get_task

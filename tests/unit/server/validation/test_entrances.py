@@ -14,11 +14,11 @@ from edgetrain.common.p256 import new_key
 from edgetrain.contracts import RunRecord
 from edgetrain.errors import InvalidRunInput, ModelNotFound, PermanentError, RunInputDiffers, StrategyInvalid
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
-from edgetrain.sdk.data.task_data import import_data
-from edgetrain.sdk.runs.planning import plan
-from edgetrain.sdk.runs.records import read_run
+from edgetrain.importing.task_data import import_data
+from edgetrain.importing.tasks.programs import upload_program
+from edgetrain.runs.planning import plan
+from edgetrain.runs.records import read_run
 from edgetrain.sdk.simulation.simulate import simulate
-from edgetrain.sdk.tasks.programs import upload_program
 from edgetrain.server.reports import planning
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.compiler.building import load_or_build

@@ -14,16 +14,16 @@ from edgetrain.contracts.learners import Trees
 from edgetrain.errors import InvalidRunInput, RunInputDiffers
 from edgetrain.federated.learners.registry import add_learner
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
-from edgetrain.sdk.runs.inputs import compose
-from edgetrain.sdk.runs.planning import describe_masks, plan
-from edgetrain.sdk.runs.starting import complete_input
-from edgetrain.sdk.simulation.federation import wrap_as_federation
+from edgetrain.runs.inputs import compose
+from edgetrain.runs.planning import describe_masks, plan
+from edgetrain.runs.starting import complete_input
 from edgetrain.server.central.start_training import _of_program
 from edgetrain.server.reports.reproduce import federate_command, nested
 from edgetrain.server.state.current_task import read_index
 from edgetrain.server.state.run_history import read_run_record
 from edgetrain.server.state.starting import resume_run
 from edgetrain.server.validation.resuming import check_resumable
+from edgetrain.simulation.federation import wrap_as_federation
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN, put_data, put_program
 from tests.helpers.rounds.privacy import world

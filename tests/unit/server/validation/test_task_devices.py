@@ -11,8 +11,8 @@ from botocore.exceptions import ClientError
 from edgetrain import keys
 from edgetrain.contracts import Availability, CheckIn, DeviceRow, RunRecord, StartRunRequest
 from edgetrain.errors import DataNotFound, InvalidRunInput, RunInputDiffers
-from edgetrain.sdk.runs.inputs import compose
-from edgetrain.sdk.runs.task_devices import use_task_devices
+from edgetrain.runs.inputs import compose
+from edgetrain.runs.task_devices import use_task_devices
 from edgetrain.server.rounds.start_run import start_run
 from edgetrain.server.state.fleet.removals import revoke_device
 from edgetrain.server.validation.inputs import parse_input

@@ -10,13 +10,13 @@ from edgetrain.common.p256 import new_key
 from edgetrain.contracts import AT_SITES, Availability, CheckIn, DeviceRow, RunRecord
 from edgetrain.errors import DataNotFound, InvalidRunInput, NotDeployed, PermanentError, QuorumNotReached, UsageError
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
-from edgetrain.sdk.runs.inputs import compose
-from edgetrain.sdk.runs.planning import plan
-from edgetrain.sdk.runs.reachable import check_reachable
-from edgetrain.sdk.tasks import building
-from edgetrain.sdk.tasks.changes import task_in_use
-from edgetrain.sdk.tasks.programs import upload_program
-from edgetrain.sdk.tasks.task_files import build_without_import, check_changes
+from edgetrain.importing.tasks import building
+from edgetrain.importing.tasks.changes import task_in_use
+from edgetrain.importing.tasks.programs import upload_program
+from edgetrain.runs.inputs import compose
+from edgetrain.runs.planning import plan
+from edgetrain.runs.reachable import check_reachable
+from edgetrain.runs.task_files import build_without_import, check_changes
 from edgetrain.server.rounds.participants.base import CollectedUpdates
 from edgetrain.server.rounds.participants.devices import Devices
 from edgetrain.tasks.builtin.digits import Digits

@@ -1,0 +1,1 @@
+"""Find a deployment, connect to it and to its stores, and deploy or remove it."""

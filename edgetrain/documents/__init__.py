@@ -1,0 +1,1 @@
+"""The results of the Python API, which the commands also print with `--json`."""

@@ -1,0 +1,1 @@
+"""Generate a task for data, and build and upload its training program."""

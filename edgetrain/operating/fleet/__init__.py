@@ -1,0 +1,1 @@
+"""Manage devices, and the devices and browsers that train."""

@@ -1,0 +1,1 @@
+"""Fill a new deployment with the web app, the sample and the pretrained detectors."""

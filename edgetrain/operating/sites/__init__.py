@@ -1,0 +1,1 @@
+"""Invite sites, and ask them about their tables."""

@@ -1,0 +1,1 @@
+"""Read the state and the settings of a deployment's tasks."""

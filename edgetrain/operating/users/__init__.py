@@ -1,0 +1,1 @@
+"""Manage people and machine users, and get their tokens."""

@@ -1,0 +1,1 @@
+"""Import a version, attach its ONNX file, and compare it with the live one."""

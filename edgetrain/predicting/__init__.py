@@ -1,0 +1,1 @@
+"""Apply a saved, installed or served model to raw input. Begin with `answering.py`."""

@@ -1,0 +1,1 @@
+"""Plan, start, follow, compare and report runs and central trainings."""

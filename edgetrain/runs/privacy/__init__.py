@@ -1,0 +1,1 @@
+"""The privacy loss of a task's data, and its budget."""
