@@ -2,7 +2,7 @@
 
 DataBucket has the imported data, ModelsBucket the programs and the published versions, and RunsBucket what runs and
 central trainings write. docs/reference/objects.md says who reads and writes what. IAM grants match these keys by the
-patterns of `edgetrain.common.key_patterns`, so a new kind of object needs a pattern there, too.
+patterns of `edgetrain.aws.key_patterns`, so a new kind of object needs a pattern there, too.
 
 Rounds count from 1. `globals/00000` holds the initial weights; round r starts from `globals/(r-1)` and writes
 `globals/r`. Most numbers are padded with zeros, so that S3 lists them in order.

@@ -20,7 +20,7 @@ from typing import Any, Final, Self
 from aws_cdk import App, Stack
 
 from edgetrain import limits
-from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.aws.function_memory import FunctionMemory
 from edgetrain.deployment.constructs.outputs import add_outputs
 from edgetrain.deployment.naming import (
     DEPLOYING_VARIABLE,

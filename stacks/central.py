@@ -24,9 +24,9 @@ from aws_cdk import aws_stepfunctions as sfn
 from constructs import Construct
 
 from edgetrain import limits
-from edgetrain.common import row_keys
-from edgetrain.common.grants import Access, Objects, Rows
-from edgetrain.common.key_patterns import (
+from edgetrain.aws import row_keys
+from edgetrain.aws.grants import Access, Objects, Rows
+from edgetrain.aws.key_patterns import (
     ANNOTATIONS,
     CHECKPOINTS,
     DATA_INDEX,

@@ -22,7 +22,7 @@ from aws_cdk import aws_lambda as lambda_
 from constructs import Construct, Node
 
 from edgetrain import limits
-from edgetrain.common.telemetry import TICKS
+from edgetrain.aws.telemetry import TICKS
 from edgetrain.contracts import RunInput
 from edgetrain.contracts.sample_inputs import sample_input
 from edgetrain.contracts.scopes import written

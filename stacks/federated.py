@@ -10,7 +10,7 @@ from aws_cdk import Stack
 from aws_cdk import aws_kms as kms
 from constructs import Construct
 
-from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.aws.function_memory import FunctionMemory
 from edgetrain.deployment.constructs.outputs import add_outputs
 from edgetrain.deployment.constructs.rounds import DEFAULT_MEMORY, Rounds
 from edgetrain.deployment.constructs.storage import Storage

@@ -15,8 +15,8 @@ from aws_cdk import Aws, Duration, Fn, RemovalPolicy, Stack
 from aws_cdk import aws_cognito as cognito
 from constructs import Construct, Node
 
-from edgetrain.common.accounts import TEMPORARY_PASSWORD_DAYS
-from edgetrain.common.invitation_mail import SUBJECT, TEMPLATE
+from edgetrain.aws.accounts import TEMPORARY_PASSWORD_DAYS
+from edgetrain.aws.invitation_mail import SUBJECT, TEMPLATE
 from edgetrain.contracts.feedback import REVIEWERS
 from edgetrain.contracts.run_input import ADMINS
 from edgetrain.contracts.scopes import OPERATORS, RESOURCE_SERVER, SCOPES

@@ -20,7 +20,7 @@ from aws_cdk import aws_kms as kms
 from constructs import Construct, Node
 
 from edgetrain import limits
-from edgetrain.common.grants import Access
+from edgetrain.aws.grants import Access
 from edgetrain.contracts import MIN_MASKED
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction

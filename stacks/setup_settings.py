@@ -1,7 +1,7 @@
 """Settings for what `cdk deploy` adds to a deployment besides its resources: the content, and a first operator.
 
 `application.py` reads them from the CDK context. The custom resources `Setup` and `Operator` carry them out
-(`edgetrain/common/setup_parts.py`).
+(`edgetrain/aws/setup_parts.py`).
 
 -c operator=ada@example.org    Cognito mails this person a password, and makes them an operator
 -c coco=no                     leave out DETR, and its download; default: EDGETRAIN_COCO
@@ -15,8 +15,8 @@ from typing import Final, Self
 
 from constructs import Node
 
-from edgetrain.common.accounts import MAILBOX
-from edgetrain.common.setup_parts import Part
+from edgetrain.aws.accounts import MAILBOX
+from edgetrain.aws.setup_parts import Part
 from edgetrain.deployment.naming import COCO_VARIABLE, SETUP_VARIABLE
 from edgetrain.errors import UsageError
 from stacks.settings import read_matching_setting

@@ -12,10 +12,9 @@ from typing import Any, Final
 
 import numpy as np
 
-from edgetrain.common.decisions import decide_classes
-from edgetrain.common.text.answers import EVERY
 from edgetrain.contracts import ClientSettings, InputSpec, Kind, TaskSpec, TensorSpec
 from edgetrain.errors import DataFileInvalid, DataInvalid, InputInvalid
+from edgetrain.inputs.answers import EVERY
 from edgetrain.inputs.arrays.examples import checked_inputs
 from edgetrain.inputs.tables.columns import Category, Column, Columns, Date, Number, Text
 from edgetrain.inputs.tables.examples import Form
@@ -23,6 +22,7 @@ from edgetrain.inputs.tables.table import Table
 from edgetrain.models.inference.answers import Answers, logits_to_probabilities
 from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.inference.reading import read_input_file
+from edgetrain.models.scoring.decisions import decide_classes
 
 Case = dict[str, Any]
 PARTS: Final = ("hour", "weekday", "season", "year")

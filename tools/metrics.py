@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import Final
 
-from edgetrain.common.telemetry import KINDS
+from edgetrain.aws.telemetry import KINDS
 from tools import pages
 
 PAGE: Final = Path(__file__).parents[1] / "docs" / "reference" / "metrics.md"

@@ -20,7 +20,6 @@ import numpy as np
 
 from benchmarks.accuracy.personal_sets import SETS, Client, Federation, Source, join, load_federation
 from benchmarks.tables import add_write_option, markdown, say, show
-from edgetrain.common.decisions import decide_classes
 from edgetrain.common.options import flag
 from edgetrain.federated.auxiliary_tensors import Tensors
 from edgetrain.inputs.declarations import find_kind
@@ -28,6 +27,7 @@ from edgetrain.inputs.logs.spec import LOGS
 from edgetrain.models.personal.examples import Examples
 from edgetrain.models.personal.step import make_personal_model
 from edgetrain.models.runtime.training_program import TrainingProgram
+from edgetrain.models.scoring.decisions import decide_classes
 
 #: The examples of a new device, for each set whose clients have so many.
 NEW_DEVICES: Final = {"wisdm": (20, 100), "HAPT": (20, 100), "houses": (20, 100, 500), "homes": (20, 100, 500)}

@@ -16,7 +16,7 @@ from typing import Final, NamedTuple
 from benchmarks.scale.memory_services import MemoryServices
 from benchmarks.scale.ticks import NOW, name_task, store_deployment
 from benchmarks.tables import add_write_option, markdown, show
-from edgetrain.common.telemetry import Measures
+from edgetrain.aws.telemetry import Measures
 from edgetrain.server.operations.run_schedules import run_schedules
 from edgetrain.server.operations.schedules.services import EdgeServices
 from edgetrain.server.operations.watch_fleet import watch_fleet

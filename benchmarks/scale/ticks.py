@@ -20,9 +20,9 @@ import numpy as np
 from benchmarks.scale.memory_services import MACHINE, OWN_KEY, Generated, MemoryServices
 from benchmarks.tables import add_write_option, markdown, show
 from edgetrain import contracts, keys, limits
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
+from edgetrain.aws.telemetry import Measures
 from edgetrain.common.p256 import new_key, public_pem
-from edgetrain.common.telemetry import Measures
 from edgetrain.contracts.devices import StagePlan, Stages
 from edgetrain.contracts.drift import Counts, CountsPart, ReceivedCounts, Reference, SourceRow, WatchRow
 from edgetrain.contracts.schedules import TaskSchedule, format_time

@@ -20,11 +20,11 @@ import numpy as np
 from edgetrain.arguments.given import RIGHT_DATA, Given, refuse
 from edgetrain.cloud.session import format_task_argument
 from edgetrain.common.phases import shown
-from edgetrain.common.text.answers import answers_among, in_order, one_spelling
 from edgetrain.contracts import TaskOrigin, TaskSpec
 from edgetrain.contracts.learners import Linear, Regression, Standalone
 from edgetrain.datasets.tables.frames import convert_labels, convert_to_array, count_examples, is_frame
 from edgetrain.errors import TaskNotFound, UsageError
+from edgetrain.inputs.answers import answers_among, in_order, one_spelling
 from edgetrain.inputs.arrays.head_labels import list_head_labels
 from edgetrain.inputs.base import InputSettings
 from edgetrain.tasks.base import COMPILE, Task

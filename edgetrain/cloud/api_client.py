@@ -15,7 +15,7 @@ from urllib.parse import quote, urlencode
 
 from pydantic import BaseModel, TypeAdapter, ValidationError
 
-from edgetrain.common.cold_start import ColdStart
+from edgetrain.aws.cold_start import ColdStart
 from edgetrain.common.http import Connections, Reply
 from edgetrain.common.reporter import SILENT
 from edgetrain.documents.models import DetectedDocument, DetectionsDocument

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
+from edgetrain.aws.telemetry import TICKS
 from edgetrain.cloud.connection import Connection
 from edgetrain.cloud.outputs import MAIN_STACK, MASK_KEEPER, make_deploy_command, stack_names
-from edgetrain.common.telemetry import TICKS
 from edgetrain.deployment.naming import prefix_of
 from edgetrain.documents.general import LogLine
 from edgetrain.errors import NotDeployed, UsageError

@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING, Any
 from botocore.exceptions import ClientError, EndpointConnectionError
 
 from edgetrain import __version__
-from edgetrain.common.architectures import Architecture
-from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.aws.architectures import Architecture
+from edgetrain.aws.function_memory import FunctionMemory
 from edgetrain.deployment.naming import (
     FORMAT_OUTPUTS,
     OUTPUT_PREFIX,

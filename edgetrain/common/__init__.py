@@ -1,1 +1,1 @@
-"""Helpers that know nothing of training: text as people write it, files, caches, keys, locks and sources."""
+"""Helpers that any program might have: text as people write it, files, caches, keys, locks and sources."""

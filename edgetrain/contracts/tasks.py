@@ -67,7 +67,7 @@ FEATURE_STEP: Final = 1 / 16
 AVERAGE_BOXES: Final = "average_boxes"
 #: A weight for each class, or `balanced`: each client weights its classes inversely to their frequency in its own data.
 ClassWeight = tuple[Annotated[float, Field(ge=0)], ...] | Literal["balanced"]
-#: A threshold for each class, in the order of the labels. `edgetrain.common.decisions` applies them.
+#: A threshold for each class, in the order of the labels. `edgetrain.models.scoring.decisions` applies them.
 Thresholds = tuple[Annotated[float, Field(gt=0, lt=1)], ...]
 
 # The type of the field `carried` in the records of runs and trainings. It has sentences for the user if the model
@@ -486,7 +486,7 @@ class TaskSpec(Contract):
         return self.model_copy(update={"input_spec": self.input_spec.changed(**fields)})
 
     def with_thresholds(self, thresholds: Thresholds | None) -> Self:
-        """Return a copy with other thresholds. `edgetrain.common.text.class_settings` parses those that users type."""
+        """Return a copy with other thresholds. `edgetrain.models.scoring.class_settings` parses those that users type."""
         return self.model_copy(update={"thresholds": thresholds})
 
     def as_trained(self, settings: ClientSettings) -> Self:

@@ -34,7 +34,6 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.memory import usable_memory
-from edgetrain.common.text.classes import Classes, note_other_classes
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.class_layout import ClassFiles, Sorted, find_layout
 from edgetrain.datasets.growth import Growth, compare_labels
@@ -51,6 +50,7 @@ from edgetrain.datasets.sources import ClientPart, checked_examples
 from edgetrain.datasets.splits import Split
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.base import InputSettings
+from edgetrain.inputs.classes import Classes, note_other_classes
 from edgetrain.inputs.declarations import find_encoding_settings, find_kind, find_settings
 from edgetrain.inputs.examples import ExampleBatch, InputOrigin
 from edgetrain.tasks.base import Task

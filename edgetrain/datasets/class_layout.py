@@ -24,7 +24,6 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
-from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.folders import files_below
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
@@ -40,6 +39,7 @@ from edgetrain.datasets.owners import client_ids, format_client_id, spread
 from edgetrain.datasets.sources import MAX_EXAMPLES, NO_CLIENT
 from edgetrain.datasets.splits import NO_TEST, TRAINED_ON, Split, recognise_split, splits_among_classes
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.classes import Classes
 from edgetrain.inputs.tables.endings import has_table_ending, strip_table_ending
 from edgetrain.inputs.tables.table_files import select_files
 

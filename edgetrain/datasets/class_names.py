@@ -9,10 +9,10 @@ from collections.abc import Collection, Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
-from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.classes import Classes
 
 SPELLING: Final = "whose class has another letter case, spacing or Unicode form elsewhere"
 KEPT_APART: Final = "Classes that differ only in spelling, and stay apart because the task's labels have each of them"

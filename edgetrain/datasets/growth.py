@@ -14,7 +14,6 @@ from dataclasses import dataclass, field, replace
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import merge_spellings, plain
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
@@ -27,6 +26,7 @@ from edgetrain.datasets.tables.people import ColumnPeople, People, WordPeople
 from edgetrain.datasets.tables.survey import IS_SOURCE, MIN_COPIED_ROWS, have_equal_cells
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.arrays.examples import name_labels
+from edgetrain.inputs.classes import Classes
 from edgetrain.inputs.tables.cells import distinct, is_number
 from edgetrain.inputs.tables.columns import Category, Column
 from edgetrain.inputs.tables.labels import label_remedy, number_classes

@@ -13,13 +13,13 @@ from dataclasses import replace
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed, merge_spellings
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts import TaskOrigin
 from edgetrain.datasets.class_layout import ClassFiles, Sorted, find_layout
 from edgetrain.datasets.opening import Folder
 from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.classes import Classes
 from edgetrain.inputs.tables.survey import Spread
 
 #: A sample is read as the data of one client with this name.

@@ -9,7 +9,7 @@ import sys
 from dataclasses import dataclass
 from typing import Final, Literal, get_args
 
-from edgetrain.common.architectures import Architecture, this_architecture
+from edgetrain.aws.architectures import Architecture, this_architecture
 from edgetrain.errors import UsageError
 
 TargetName = Literal["aws", "host"]

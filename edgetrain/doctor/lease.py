@@ -14,7 +14,7 @@ from typing import Final
 from pydantic import Field
 
 from edgetrain import limits
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import Contract, Identifier
 from edgetrain.errors import TransientError
 from edgetrain.storage.rows import TableRows

@@ -11,9 +11,9 @@ from collections.abc import Sequence
 from contextlib import ExitStack
 
 from edgetrain import keys
+from edgetrain.aws import row_keys
 from edgetrain.cloud.connection import Connection
 from edgetrain.cloud.federation import Federation
-from edgetrain.common import row_keys
 from edgetrain.contracts import EnrolmentRow, Poller
 from edgetrain.doctor.lease import Lease
 from edgetrain.doctor.trial_round import delete_round

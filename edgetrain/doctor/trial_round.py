@@ -13,10 +13,10 @@ import time
 from typing import Final
 
 from edgetrain import keys
+from edgetrain.aws import row_keys
 from edgetrain.cloud.clouds import poll_interval
 from edgetrain.cloud.federation import Federation
 from edgetrain.cloud.findings import Finding, fail, ok, warn
-from edgetrain.common import row_keys
 from edgetrain.common.installation import install_command
 from edgetrain.contracts import Manifest
 from edgetrain.datasets.owners import format_client_id

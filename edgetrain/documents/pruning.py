@@ -1,7 +1,7 @@
 """The JSON document of `edgetrain prune`.
 
-`Deployment.prune` returns it, and `--json` prints it. `documents/schemas.py` publishes its JSON Schema, which includes the
-classes' docstrings and the fields' descriptions.
+`Deployment.prune` returns it, and `--json` prints it. `documents/schemas.py` publishes its JSON Schema, which includes
+the classes' docstrings and the fields' descriptions.
 """
 
 from typing import Literal

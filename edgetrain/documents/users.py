@@ -4,7 +4,8 @@
 the permissions of their groups: reviewer, admin and operator. A *machine user* is an app client with a secret, and its
 permissions are its *scopes*.
 
-The classes' docstrings and the fields' descriptions are published in the JSON Schemas, which `documents/schemas.py` writes.
+The classes' docstrings and the fields' descriptions are published in the JSON Schemas, which `documents/schemas.py`
+writes.
 """
 
 from pydantic import Field

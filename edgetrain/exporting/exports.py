@@ -27,13 +27,13 @@ import safetensors.numpy
 from edgetrain import keys
 from edgetrain.cloud.registry import fetch_version_files
 from edgetrain.common.array_types import Array, Float32
-from edgetrain.common.delivery import Delivery
 from edgetrain.common.whole_files import write_files
 from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.contracts.trainers import TrainerSpec, without_onnx
 from edgetrain.errors import ProgramInvalid, TaskInvalid, UsageError
 from edgetrain.exporting.saved_files import BUCKET, EXPORT_FOLDER, ONNX_FILES
 from edgetrain.exporting.staged_models import StagedModel
+from edgetrain.models.delivery import Delivery
 from edgetrain.models.inference.versions import add_attached_onnx
 from edgetrain.models.runtime.trainers.arrays import as_given
 from edgetrain.models.runtime.trainers.calls import Misused, blamed, seeded

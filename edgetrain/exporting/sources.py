@@ -19,7 +19,6 @@ import numpy as np
 
 from edgetrain import keys
 from edgetrain.cloud.registry import stage_version
-from edgetrain.common.delivery import Delivery
 from edgetrain.common.pieces import sha256_of_file, verified
 from edgetrain.common.whole_files import write_files
 from edgetrain.common.whole_folders import list_files
@@ -45,6 +44,7 @@ from edgetrain.exporting.staged_models import StagedModel
 from edgetrain.federated.templates import replace_weights
 from edgetrain.federated.weights import encode
 from edgetrain.migrations.folders import saved_models
+from edgetrain.models.delivery import Delivery
 from edgetrain.server.state.version_interfaces import locate_architecture
 from edgetrain.storage.base import ObjectStore
 from edgetrain.tasks.registry import task_names

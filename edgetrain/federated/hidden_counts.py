@@ -11,7 +11,7 @@ Sites apply this to their own counts (`clients/site/tallying.py`), and the opera
 import numpy as np
 
 from edgetrain.common.array_types import Int64
-from edgetrain.common.equal_rows import Mask
+from edgetrain.inputs.equal_rows import Mask
 
 
 def hide_counts(table: Int64, min_group: int) -> tuple[Int64, Int64]:

@@ -13,10 +13,10 @@ from typing import Any
 
 from edgetrain.cloud.connection import Connection
 from edgetrain.cloud.outputs import read_outputs, require
-from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.json_reading import read_json
 from edgetrain.contracts import ObjectRow
 from edgetrain.errors import ObjectsInvalid
+from edgetrain.inputs.classes import Classes
 from edgetrain.models.detection.corrections import ROW, checked_objects
 from edgetrain.server.state.central.feedback import FeedbackStore
 from edgetrain.storage.s3 import S3ObjectStore

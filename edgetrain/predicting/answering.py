@@ -18,7 +18,6 @@ import numpy as np
 from edgetrain import keys
 from edgetrain.clients.device.home import belongs_to_device
 from edgetrain.common.quiet import quiet
-from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_words import get_words, option
 from edgetrain.common.text.paths import from_home
@@ -36,6 +35,7 @@ from edgetrain.models.inference.answers import Answers
 from edgetrain.models.inference.explanations import Explainer
 from edgetrain.models.inference.outliers import Outliers, describe_outliers, join_outliers
 from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.scoring.chosen_thresholds import choose_thresholds
 from edgetrain.predicting.inputs import read_parts
 from edgetrain.predicting.predictions import Predictions, join_predictions
 from edgetrain.predicting.recording_notes import RecordingNotes

@@ -4,8 +4,8 @@ This detects the objects in one image at the SageMaker endpoint, without passing
 """
 
 from edgetrain import limits
+from edgetrain.aws.cold_start import ColdStart
 from edgetrain.cloud.session import Session
-from edgetrain.common.cold_start import ColdStart
 from edgetrain.contracts.detectors import COCO_TASK
 from edgetrain.documents.models import DetectedDocument, DetectionsDocument
 from edgetrain.errors import RequestRefused, ServiceBusy, TaskNotFound, UsageError

@@ -6,8 +6,8 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array, Float64
-from edgetrain.common.decisions import decide_classes
 from edgetrain.models.inference.explanations import Explanation
+from edgetrain.models.scoring.decisions import decide_classes
 
 #: The words for each scale, around a label.
 SCALE_WORDS: Final = {

@@ -22,7 +22,6 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.decisions import decide_classes
 from edgetrain.common.text.figures import counted
 from edgetrain.common.text.printable import FORMULA, escape_controls, shortened
 from edgetrain.contracts import Kind
@@ -32,6 +31,7 @@ from edgetrain.inputs.tables.cells import is_number
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.inference.answers import MULTILABEL_THRESHOLD, split_head_values
 from edgetrain.models.inference.explanations import Explanation, join_explanations
+from edgetrain.models.scoring.decisions import decide_classes
 from edgetrain.predicting.array_operations import ArrayOperations
 from edgetrain.predicting.explanation_columns import list_explanation_columns, make_unique
 

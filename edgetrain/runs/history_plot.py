@@ -9,8 +9,8 @@ import numpy.typing as npt
 from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator
 
-from edgetrain.common.text.metric_words import spell_metric
 from edgetrain.contracts.metrics import main_metric, means_words
+from edgetrain.models.scoring.metric_words import spell_metric
 
 #: A line with at most this many values marks each with a dot.
 MARKED: Final = 30

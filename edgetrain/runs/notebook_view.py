@@ -6,10 +6,10 @@ Jupyter shows it for a simulation's `Result` (`results.py`). The *verdict* says 
 """
 
 from edgetrain.common.text.figures import counted
-from edgetrain.common.text.metric_words import format_metric, spell_metric
 from edgetrain.contracts.metrics import means_words
 from edgetrain.documents.runs import RunDocument
 from edgetrain.federated.privacy.conditions import list_caveats
+from edgetrain.models.scoring.metric_words import format_metric, spell_metric
 from edgetrain.runs.shown_rounds import is_round_shown
 from edgetrain.server.reports import coefficients
 from edgetrain.server.reports.baselines import build_section

@@ -27,7 +27,6 @@ from pathlib import Path
 from typing import Any, Final, cast
 
 from edgetrain.common.cores import usable_cores
-from edgetrain.common.delivery import Delivery
 from edgetrain.common.quiet import quiet
 from edgetrain.common.user_cache import cache_folder
 from edgetrain.contracts import (
@@ -44,6 +43,7 @@ from edgetrain.contracts import (
 from edgetrain.errors import PermanentError, ProgramInvalid, TaskInvalid
 from edgetrain.inputs.declarations import find_kind
 from edgetrain.inputs.logs.spec import LOGS
+from edgetrain.models.delivery import Delivery
 from edgetrain.models.runtime.metrics.tallies import Tally
 from edgetrain.models.runtime.programs import Load, Program
 from edgetrain.models.runtime.steps import examples_trained

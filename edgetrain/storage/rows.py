@@ -1,7 +1,7 @@
 """Read and write the rows of the state table in DynamoDB.
 
 A *row* is a contract (a pydantic model) under a partition key `PK` and a sort key `SK`, which
-`edgetrain.common.row_keys` builds. It is stored as JSON in one attribute, so that floats stay floats. An *item* is
+`edgetrain.aws.row_keys` builds. It is stored as JSON in one attribute, so that floats stay floats. An *item* is
 DynamoDB's own form of a row, with all its attributes.
 
 `TableRows` has the conditional writes on which runs, receipts, tickets, devices and feedback rely: `add` and `claim`

@@ -10,9 +10,9 @@ from numbers import Real
 
 import numpy as np
 
-from edgetrain.common.text.class_settings import number_classes
 from edgetrain.contracts import ClassWeight
 from edgetrain.errors import TaskInvalid
+from edgetrain.models.scoring.class_settings import number_classes
 from edgetrain.tasks.base import Task
 
 #: What a refusal names as the valid forms.

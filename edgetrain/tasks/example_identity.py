@@ -17,7 +17,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.equal_rows import (
+from edgetrain.inputs.equal_rows import (
     MIN_COMMON_COUNT,
     MIN_COMMON_SHARE,
     Keys,

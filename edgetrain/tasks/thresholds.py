@@ -1,7 +1,7 @@
 """Read a task's `class_thresholds`."""
 
-from edgetrain.common.text.class_settings import parse_thresholds
 from edgetrain.errors import TaskInvalid
+from edgetrain.models.scoring.class_settings import parse_thresholds
 from edgetrain.tasks.base import Task
 
 

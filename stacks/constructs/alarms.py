@@ -19,7 +19,7 @@ from aws_cdk import aws_cloudwatch_actions as actions
 from aws_cdk import aws_sns as sns
 from constructs import Construct
 
-from edgetrain.common.telemetry import TICKS
+from edgetrain.aws.telemetry import TICKS
 from edgetrain.deployment.naming import SHARED_ENDPOINT, endpoint_id
 from stacks.constructs.metrics import (
     PERIOD,

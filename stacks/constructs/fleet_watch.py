@@ -13,8 +13,8 @@ from typing import Final
 
 from constructs import Construct
 
-from edgetrain.common import key_patterns as patterns
-from edgetrain.common.grants import Access, Objects
+from edgetrain.aws import key_patterns as patterns
+from edgetrain.aws.grants import Access, Objects
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.deployment.constructs.storage import Storage

@@ -1,6 +1,6 @@
 """The CloudWatch metrics that the alarms and the dashboard use.
 
-Some are AWS's own. The functions write the others, which `edgetrain.common.telemetry` lists. The classes here only
+Some are AWS's own. The functions write the others, which `edgetrain.aws.telemetry` lists. The classes here only
 describe metrics, and create no resources. The stacks Edge and Observability fill them with names.
 
 `alarms.py` and `dashboard.py` get the result as `MonitoredResources`. A function is known here by the name of its state
@@ -17,7 +17,7 @@ from aws_cdk import Duration
 from aws_cdk import aws_cloudwatch as cloudwatch
 
 from edgetrain import limits
-from edgetrain.common.telemetry import COLD_START, KINDS, REASON, SERVICE, TASK, TICKS
+from edgetrain.aws.telemetry import COLD_START, KINDS, REASON, SERVICE, TASK, TICKS
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction, to_folder_name
 from edgetrain.deployment.constructs.served_endpoint import VARIANT
 from edgetrain.server.api.routes import ROUTES
@@ -78,7 +78,7 @@ class FunctionMetrics:
     def get_state_metric(
         self, name: str, *, statistic: str = "Sum", label: str | None = None, period: Duration = PERIOD
     ) -> cloudwatch.Metric:
-        """Return a custom metric of `edgetrain.common.telemetry.KINDS`.
+        """Return a custom metric of `edgetrain.aws.telemetry.KINDS`.
 
         Its `name` begins with that of the function or the route that writes it.
 

@@ -14,8 +14,8 @@ from aws_cdk import aws_stepfunctions as sfn
 from constructs import Construct
 
 from edgetrain import limits
-from edgetrain.common.grants import Access, Objects
-from edgetrain.common.key_patterns import MANIFESTS, ONNX_SPECS, SERVED
+from edgetrain.aws.grants import Access, Objects
+from edgetrain.aws.key_patterns import MANIFESTS, ONNX_SPECS, SERVED
 from edgetrain.contracts import VersionPromotion
 from edgetrain.deployment.constructs.invocation import create_invoke_state
 from edgetrain.deployment.constructs.layers import Layers

@@ -18,10 +18,10 @@ from aws_cdk import aws_iam as iam
 from aws_cdk import aws_stepfunctions as sfn
 
 from edgetrain import keys
-from edgetrain.common import key_patterns as patterns
-from edgetrain.common import row_keys
-from edgetrain.common.grants import Access, ExecutionAction, Objects, Rows
-from edgetrain.common.shared_grants import READS_SHARING, READS_TASK_DEVICES
+from edgetrain.aws import key_patterns as patterns
+from edgetrain.aws import row_keys
+from edgetrain.aws.grants import Access, ExecutionAction, Objects, Rows
+from edgetrain.aws.shared_grants import READS_SHARING, READS_TASK_DEVICES
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.deployment.constructs.outputs import add_outputs

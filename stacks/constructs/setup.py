@@ -19,9 +19,9 @@ from aws_cdk import aws_s3_assets as assets
 from constructs import Construct, IDependable
 
 from edgetrain import keys, limits
-from edgetrain.common import row_keys
-from edgetrain.common.grants import Access, Objects, Rows
-from edgetrain.common.setup_parts import OPERATOR_TYPE, RESULT, SETUP_TYPE
+from edgetrain.aws import row_keys
+from edgetrain.aws.grants import Access, Objects, Rows
+from edgetrain.aws.setup_parts import OPERATOR_TYPE, RESULT, SETUP_TYPE
 from edgetrain.contracts.detectors import COCO_TASK, PRETRAINED_TASK
 from edgetrain.contracts.sample_inputs import SAMPLE_TASK
 from edgetrain.deployment.constructs.access import acknowledge_objects

@@ -12,7 +12,7 @@ from aws_cdk import Duration
 from aws_cdk import aws_cognito as cognito
 from constructs import Construct
 
-from edgetrain.common.accounts import ACCESS_TOKEN_MINUTES
+from edgetrain.aws.accounts import ACCESS_TOKEN_MINUTES
 from stacks.identity import Identity
 
 #: The API's scopes that the web app requests on behalf of a person. The other scopes are for machine users: people get

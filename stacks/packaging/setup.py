@@ -15,8 +15,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from edgetrain.aws.setup_parts import PARTS, Part
 from edgetrain.common.application.sources import PACKAGE, read_files
-from edgetrain.common.setup_parts import PARTS, Part
 from edgetrain.common.whole_files import replace_file
 from edgetrain.deployment.packaging.archive import digest
 from edgetrain.deployment.web_bundle import WEB, source_hash

@@ -10,8 +10,8 @@ from aws_cdk import aws_lambda as lambda_
 from constructs import Construct
 
 from edgetrain import limits
-from edgetrain.common import row_keys
-from edgetrain.common.grants import Access, Rows
+from edgetrain.aws import row_keys
+from edgetrain.aws.grants import Access, Rows
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.targets import Target

@@ -15,7 +15,7 @@ from aws_cdk import aws_iam as iam
 from aws_cdk import aws_kms as kms
 
 from edgetrain import limits
-from edgetrain.common.grants import Access, Objects
+from edgetrain.aws.grants import Access, Objects
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.deployment.constructs.sites.waking import grant_wake_sites

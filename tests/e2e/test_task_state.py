@@ -8,7 +8,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 import edgetrain
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.storage.rows import TableRows
 from tests.helpers.browser.runs_page import figure
 from tests.helpers.browser.site import Open, Site

@@ -12,7 +12,7 @@ from typing import Any, Final
 import pytest
 
 from edgetrain import keys
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import Feedback
 from edgetrain.datasets.synthetic.scenes import draw_scene
 from edgetrain.server.state.central.feedback import FeedbackStore

@@ -7,7 +7,7 @@ from fnmatch import fnmatchcase
 import pytest
 
 from edgetrain import keys
-from edgetrain.common.key_patterns import GLOBALS, INITIAL, RUN
+from edgetrain.aws.key_patterns import GLOBALS, INITIAL, RUN
 from edgetrain.deployment.constructs.rounds import STATES
 from tests.helpers.templates.reading import FEDERATED, Assembly, grants, listed, short, statements, text
 

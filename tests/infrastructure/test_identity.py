@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from edgetrain.common.invitation_mail import SUBJECT, TEMPLATE
+from edgetrain.aws.invitation_mail import SUBJECT, TEMPLATE
 from edgetrain.contracts.feedback import REVIEWERS
 from edgetrain.contracts.run_input import ADMINS
 from edgetrain.contracts.scopes import OPERATORS, SCOPES

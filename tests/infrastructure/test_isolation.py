@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from edgetrain import keys
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from localcloud.iam import Policy, decide
 from localcloud.iam.evaluator import Permissions, Question
 from localcloud.iam.principals import Principal

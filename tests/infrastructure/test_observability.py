@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from edgetrain import limits
+from edgetrain.aws.telemetry import COLD_START, KINDS
 from edgetrain.cloud.deployed_settings import find_settings
-from edgetrain.common.telemetry import COLD_START, KINDS
 from edgetrain.deployment.constructs.least_privilege_function import to_folder_name
 from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from edgetrain import keys, limits
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.ids import ID_PATTERN, checked_id
 
 ids = st.from_regex(ID_PATTERN, fullmatch=True).filter(lambda text: not text.endswith("\n"))

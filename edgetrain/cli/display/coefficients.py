@@ -12,7 +12,7 @@ def show_coefficients(table: "Coefficients | None") -> None:
     """Print the table between empty lines, or nothing for another model. Warnings come last, to be seen."""
     if table is None:
         return
-    from edgetrain.common.text.coefficients import list_cells, list_headings
+    from edgetrain.models.scoring.coefficients import list_cells, list_headings
 
     console.result(f"\n{table.summary}")
     if table.terms:

@@ -27,8 +27,8 @@ from edgetrain.cli.display.rounds import (
 )
 from edgetrain.cli.display.run_result import show_result
 from edgetrain.common.text.brevity import Detail
-from edgetrain.common.text.turnout import describe_wait
 from edgetrain.errors import Interrupted, RunNotFound
+from edgetrain.federated.fleet.turnout import describe_wait
 
 if TYPE_CHECKING:
     from rich.console import Console, RenderableType

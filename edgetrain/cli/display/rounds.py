@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from edgetrain.cli import console
 from edgetrain.cli.display import scores
-from edgetrain.common.text.turnout import describe_missing
+from edgetrain.federated.fleet.turnout import describe_missing
 from edgetrain.runs.shown_rounds import is_round_shown
 
 if TYPE_CHECKING:

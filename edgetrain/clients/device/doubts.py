@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from typing import Final, Self
 
 from edgetrain.common.array_types import Float64
-from edgetrain.common.decisions import divide_by_thresholds
 from edgetrain.common.text.option_words import as_flag
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.tasks import Thresholds
@@ -20,6 +19,7 @@ from edgetrain.models.detection.detections import Detection
 from edgetrain.models.detection.thresholds import lowest_doubtful
 from edgetrain.models.inference.answers import Answers
 from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.scoring.decisions import divide_by_thresholds
 
 #: Reported detections with a lower score are doubtful, if the version has no doubt score.
 DOUBTFUL_SCORE: Final = 0.6

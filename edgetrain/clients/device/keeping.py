@@ -34,13 +34,13 @@ from edgetrain.clients.device.kept_apart import mark
 from edgetrain.clients.device.kept_windows import KeptWindows
 from edgetrain.clients.device.scenes import Scenes, compute_sights
 from edgetrain.common.scratch_folders import remove_abandoned
-from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.folders import HIDDEN, METADATA
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.printable import FORMULA
 from edgetrain.common.whole_files import remove_path, sync_names, sync_to_disk
 from edgetrain.datasets.splits import splits_among_classes
 from edgetrain.errors import PictureInvalid, UsageError
+from edgetrain.inputs.classes import Classes
 from edgetrain.inputs.following import Follower
 from edgetrain.inputs.images.decoding import JPEG, OwnImage, Rgb, media_type, read_pixels
 from edgetrain.inputs.images.photographs import scale

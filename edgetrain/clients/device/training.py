@@ -52,7 +52,6 @@ from edgetrain.clients.shared.ledger import Ledger
 from edgetrain.clients.shared.results import bind_to_data, bind_to_policy
 from edgetrain.clients.shared.turn import Turns
 from edgetrain.common.cores import usable_cores
-from edgetrain.common.delivery import Delivery, undelivered
 from edgetrain.contracts import (
     AuditedWork,
     AuditRecord,
@@ -82,6 +81,7 @@ from edgetrain.errors import (
 )
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.features import find_reason_to_decline
+from edgetrain.models.delivery import Delivery, undelivered
 from edgetrain.models.runtime.programs import Load
 from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
 from edgetrain.models.runtime.updates import Tensors

@@ -15,12 +15,12 @@ import numpy as np
 
 from edgetrain.clients.shared.side_record import UNSEEN, Chapter, find_lowest, look_up
 from edgetrain.common.array_types import Array
-from edgetrain.common.equal_rows import Keys, Mask, hash_rows
 from edgetrain.contracts import SOURCES
 from edgetrain.contracts.sites.divisions import Division
 from edgetrain.datasets.holdout.sources import name_sources
 from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.inputs.declarations import find_kind
+from edgetrain.inputs.equal_rows import Keys, Mask, hash_rows
 from edgetrain.models.runtime.own_data import Inputs, OwnData
 
 

@@ -25,13 +25,13 @@ from edgetrain.clients.shared.side_record import (
     write_record,
 )
 from edgetrain.common.array_types import Array
-from edgetrain.common.equal_rows import Keys, Mask
 from edgetrain.contracts.sites.divisions import Division, UnrecordedTraining
 from edgetrain.datasets.holdout.sources import NO_SOURCES
 from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.datasets.own_reading import FOR_METRICS
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.declarations import find_encoding_settings
+from edgetrain.inputs.equal_rows import Keys, Mask
 from edgetrain.models.runtime.own_data import OwnData
 from edgetrain.storage.base import ObjectStore
 

@@ -19,9 +19,9 @@ import numpy as np
 
 from edgetrain.clients.shared import layout
 from edgetrain.common.array_types import Array
-from edgetrain.common.equal_rows import Keys
 from edgetrain.contracts.sites.divisions import Division
 from edgetrain.errors import ObjectNotFound
+from edgetrain.inputs.equal_rows import Keys
 from edgetrain.storage.base import ObjectStore, StoredVersion
 
 #: Trained on at an unknown time, which counts as before every version.

@@ -14,12 +14,12 @@ import numpy as np
 from edgetrain.clients.shared import layout
 from edgetrain.clients.shared.weighted_tests import pool_test_weights
 from edgetrain.common.array_types import Array, Int64
-from edgetrain.common.equal_rows import hash_rows
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import SiteTerms, TaskPolicy, TaskSpec
 from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.errors import WorkRefused
 from edgetrain.federated.hidden_groups import Blocks, choose_hidden
+from edgetrain.inputs.equal_rows import hash_rows
 from edgetrain.inputs.tables.columns import Columns
 from edgetrain.inputs.tables.group_rows import group_examples
 from edgetrain.models.runtime.metrics.subgroup_tallies import lay_out_groups

@@ -28,7 +28,6 @@ from edgetrain.clients.shared.omissions import count_omissions
 from edgetrain.clients.shared.subgroups import tally_groups
 from edgetrain.clients.shared.weighted_tests import drop_weightless_tests, pool_test_weights
 from edgetrain.common.array_types import Int64
-from edgetrain.common.delivery import NO_FILES, Delivery
 from edgetrain.contracts import (
     ModelOrder,
     OwnMetrics,
@@ -55,6 +54,7 @@ from edgetrain.federated.protocol.assignment import Assignment
 from edgetrain.federated.strategies.client import ClientState
 from edgetrain.federated.sums.omissions import encode_omissions
 from edgetrain.migrations.protocol.masks import wants_noisy_tally
+from edgetrain.models.delivery import NO_FILES, Delivery
 from edgetrain.models.runtime.metrics import tallies
 from edgetrain.models.runtime.metrics.lacking_examples import correct_metrics, count_wrong, find_factors
 from edgetrain.models.runtime.metrics.noisy_tallies import noisy_tally_of

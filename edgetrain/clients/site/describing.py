@@ -24,7 +24,6 @@ from edgetrain.clients.shared.data import format_as_setting, open_tables
 from edgetrain.clients.site import identifiers
 from edgetrain.clients.site.groups import clip_outliers
 from edgetrain.common.array_types import Float64, Int64
-from edgetrain.common.equal_rows import Mask
 from edgetrain.common.options import list_texts
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.remarks import Remarks
@@ -35,6 +34,7 @@ from edgetrain.datasets.holdout.ids import IdFinder, find_person_column
 from edgetrain.datasets.one_client import for_the_owner
 from edgetrain.datasets.tables.label_survey import MAX_WHOLE
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.equal_rows import Mask
 from edgetrain.inputs.tables.cells import distinct, is_number, spell_number
 from edgetrain.inputs.tables.columns import TREND, Category, Date, Number, without_unit
 from edgetrain.inputs.tables.dates import DAY, START, YEAR, day_orders

@@ -14,7 +14,7 @@ import numpy as np
 
 from edgetrain.clients.site.describing import Described
 from edgetrain.common.array_types import Array, Int64, UInt64
-from edgetrain.common.equal_rows import mix_keys
+from edgetrain.inputs.equal_rows import mix_keys
 
 BUCKETS: Final = 256
 #: A row is singled out if it has more than this share of some combination of groups. That of two rows is a half.

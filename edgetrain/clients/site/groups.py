@@ -17,8 +17,8 @@ from typing import Final, Self
 import numpy as np
 
 from edgetrain.common.array_types import Array, Float64, Int64, UInt64
-from edgetrain.common.equal_rows import Mask
 from edgetrain.federated.small_groups import count_outer, find_fences
+from edgetrain.inputs.equal_rows import Mask
 
 #: A number is an outlier if it is outside the range of the inner numbers by more than this fraction of that range.
 REACH: Final = 0.5

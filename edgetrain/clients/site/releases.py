@@ -25,11 +25,11 @@ from edgetrain.clients.site.differences import (
 )
 from edgetrain.clients.site.groups import Division, choose_shown, choose_summed, is_dominated
 from edgetrain.common.array_types import Array, Int64, UInt64
-from edgetrain.common.equal_rows import Mask, mix_keys
 from edgetrain.common.text.names import plain
 from edgetrain.contracts import Contract
 from edgetrain.contracts.sites.descriptions import MAX_GROUPS
 from edgetrain.errors import WorkRefused
+from edgetrain.inputs.equal_rows import Mask, mix_keys
 
 AFRESH: Final = "If you accept what the difference shows, raise description_series in the policy"
 

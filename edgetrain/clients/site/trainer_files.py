@@ -15,10 +15,10 @@ from pathlib import Path
 
 from edgetrain import limits
 from edgetrain.clients.shared import layout
-from edgetrain.common.delivery import Delivery, undelivered
 from edgetrain.contracts import ModelOrder, StoredFile, TaskFile, TaskSpec
 from edgetrain.contracts.trainers import contents_of
 from edgetrain.errors import WorkRefused
+from edgetrain.models.delivery import Delivery, undelivered
 from edgetrain.storage.base import ObjectStore
 
 

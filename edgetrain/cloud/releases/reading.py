@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from edgetrain import __version__
+from edgetrain.aws.row_keys import DYNAMO_MIGRATION
 from edgetrain.cloud.outputs import list_parts, stack_names
-from edgetrain.common.row_keys import DYNAMO_MIGRATION
 from edgetrain.contracts.migration import MigrationRow
 from edgetrain.deployment.failures import translated_errors
 from edgetrain.deployment.naming import RELEASE_OUTPUT

@@ -4,11 +4,11 @@ from collections.abc import Callable
 from uuid import uuid4
 
 from edgetrain import __version__
+from edgetrain.aws.row_keys import DYNAMO_MIGRATION
 from edgetrain.cloud.connection import Connection
 from edgetrain.cloud.outputs import list_parts, read_outputs, read_stacks
 from edgetrain.cloud.releases.finding import PAGE, describe_release
 from edgetrain.cloud.releases.reading import is_newer, read_release
-from edgetrain.common.row_keys import DYNAMO_MIGRATION
 from edgetrain.contracts.migration import MigrationRow
 from edgetrain.deployment.backups import find_data_dir
 from edgetrain.deployment.failures import translated_errors

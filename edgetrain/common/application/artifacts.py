@@ -19,7 +19,7 @@ def _packages(*names: str) -> tuple[str, ...]:
 #: Running a model needs these, so every artifact has them.
 _CORE: Final = (
     "edgetrain/*.py",
-    *_packages("contracts", "common", "inputs", "federated", "models"),
+    *_packages("contracts", "common", "aws", "inputs", "federated", "models"),
     *_packages("migrations/*.py", "migrations/protocol", "migrations/records", "migrations/task_files"),
 )
 #: The code that builds a training program. A change to it invalidates the cached programs.

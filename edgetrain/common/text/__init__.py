@@ -1,1 +1,1 @@
-"""Read text as people save and type it: encodings, JSON, numbers, names of classes."""
+"""Read text as people save and type it: encodings, JSON, numbers, names and paths."""

@@ -19,7 +19,6 @@ from typing import Any, ClassVar, Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.classes import Classes, note_other_classes
 from edgetrain.common.text.folders import files_below
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
@@ -45,6 +44,7 @@ from edgetrain.datasets.tables.listing import (
 )
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.arrays.examples import array_names, check_form, checked_inputs, name_labels, read_arrays
+from edgetrain.inputs.classes import Classes, note_other_classes
 from edgetrain.inputs.tables.endings import ENDINGS, strip_table_ending
 from edgetrain.inputs.tables.partitions import is_partition, may_name_clients, read_partitions
 from edgetrain.inputs.tables.table_files import select_files

@@ -15,12 +15,12 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.values import number_of
 from edgetrain.datasets.arrays.leaf_text import has_text, read_next, read_texts
 from edgetrain.datasets.sources import checked_examples
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.arrays.examples import check_form
+from edgetrain.inputs.classes import Classes
 from edgetrain.tasks.base import Task
 
 

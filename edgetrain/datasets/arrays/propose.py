@@ -15,7 +15,6 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.answers import in_order
 from edgetrain.common.text.names import merge_spellings
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts import SAMPLE_WEIGHT, DpSgd
@@ -42,6 +41,7 @@ from edgetrain.datasets.task_text import (
     quote_text,
 )
 from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.answers import in_order
 from edgetrain.inputs.arrays.examples import checked_inputs
 from edgetrain.inputs.tables.survey import Spread
 

@@ -14,11 +14,11 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.common.text.classes import Classes, note_other_classes
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.boxes.coco_file import Category
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.classes import Classes, note_other_classes
 
 #: The names that annotation tools give to a category that is not a class.
 NOTHING: Final = frozenset({"background", "ignore"})

@@ -12,7 +12,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.equal_rows import has_few_combinations, hash_rows
+from edgetrain.inputs.equal_rows import has_few_combinations, hash_rows
 
 #: To bound the time, a sample of the pairs of rows and of the columns is checked, and of a long table some `CHUNKS`
 #: with `MAX_ROWS` together. With fewer than `MIN_PAIRS` pairs, `is_log` never takes rows for a log.

@@ -17,8 +17,8 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array, Rows
-from edgetrain.common.equal_rows import is_among
 from edgetrain.contracts.datasets import are_enough
+from edgetrain.inputs.equal_rows import is_among
 from edgetrain.tasks.example_identity import MIN_COMMON_COUNT, Keys, Mask, has_few_combinations, hash_rows
 
 #: Copies in a smaller fraction of the test set cannot change an accuracy by a percentage point, and so get only a note.

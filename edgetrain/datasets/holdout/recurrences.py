@@ -12,7 +12,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.equal_rows import is_among
+from edgetrain.inputs.equal_rows import is_among
 from edgetrain.inputs.tables.cells import distinct
 from edgetrain.inputs.tables.packed import Cells
 from edgetrain.tasks.example_identity import Keys, hash_rows

@@ -16,12 +16,12 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.equal_rows import is_among
 from edgetrain.datasets.holdout.decided_sides import DecidedSides
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, TEST, UNKNOWN, KnownSides
 from edgetrain.datasets.holdout.source_sides import SourceSides
 from edgetrain.datasets.holdout.sources import Sources
 from edgetrain.datasets.holdout.train_test_split import MAX_OF_A_CLIENT, HoldOut, ImportHoldOut
+from edgetrain.inputs.equal_rows import is_among
 from edgetrain.tasks.example_identity import Keys, Mask, RowIdentifier, hash_rows
 
 #: If fewer test examples are expected in all, each client gives at least one.

@@ -3,8 +3,8 @@
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.source_folds import find_classes
 from edgetrain.datasets.holdout.sources import Sources, draw_sources
+from edgetrain.models.scoring.source_folds import find_classes
 from edgetrain.tasks.example_identity import Mask
 
 

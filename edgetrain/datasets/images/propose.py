@@ -15,7 +15,6 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
-from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed, merge_spellings
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts import TaskOrigin
@@ -38,6 +37,7 @@ from edgetrain.datasets.samples import list_class_files
 from edgetrain.datasets.splits import Split
 from edgetrain.datasets.task_text import OF_CLIENTS
 from edgetrain.errors import BuildFailed, DataFileInvalid, HubUnavailable, NodeMissing, PackageMissing, UsageError
+from edgetrain.inputs.classes import Classes
 from edgetrain.tasks.files.model_file import MODEL
 from edgetrain.tasks.pretrained.table import (
     BACKBONES,

@@ -27,7 +27,6 @@ from typing import Final
 import numpy as np
 
 from edgetrain import limits
-from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
@@ -46,6 +45,7 @@ from edgetrain.datasets.opening import Folder
 from edgetrain.datasets.splits import Split
 from edgetrain.datasets.tables.files import Tables
 from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.classes import Classes
 from edgetrain.inputs.declarations import require_settings
 from edgetrain.inputs.logs.files import SIDE_FILES, LogFiles, LogFolder
 from edgetrain.inputs.logs.reader import make_reading

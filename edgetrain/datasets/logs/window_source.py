@@ -27,7 +27,6 @@ from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.common.memory import usable_memory
 from edgetrain.common.spool import JoinedRows, Spool, SpooledArray
-from edgetrain.common.text.classes import Classes, note_other_classes
 from edgetrain.common.text.durations import describe_duration
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
@@ -61,6 +60,7 @@ from edgetrain.datasets.tables.client_cells import WITHOUT_CLIENT, find_clientle
 from edgetrain.datasets.tables.contradictions import check_columns
 from edgetrain.datasets.tables.rows import group_rows
 from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.classes import Classes, note_other_classes
 from edgetrain.inputs.declarations import require_settings
 from edgetrain.inputs.logs.date_order import DateEvidence, check_date_order
 from edgetrain.inputs.logs.ordering import COPIES, ClockStandsStill

@@ -12,7 +12,6 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain.common.array_types import Int64
-from edgetrain.common.text.answers import EVERY, one_spelling
 from edgetrain.common.text.names import plain
 from edgetrain.contracts.sites.descriptions import (
     MAX_WORDS,
@@ -24,6 +23,7 @@ from edgetrain.contracts.sites.descriptions import (
 from edgetrain.datasets.tables.label_survey import MAX_WHOLE
 from edgetrain.datasets.tables.tally_questions import Part
 from edgetrain.federated.hidden_counts import hide_counts
+from edgetrain.inputs.answers import EVERY, one_spelling
 from edgetrain.inputs.tables.cells import spell_number
 
 #: The significant digits of a deviation, and the same decimals of its mean, if the number of values is hidden. All

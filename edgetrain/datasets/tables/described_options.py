@@ -4,12 +4,12 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final, NamedTuple
 
-from edgetrain.common.text.answers import one_spelling
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts import SiteColumns
 from edgetrain.contracts.sites.descriptions import MAX_GROUPS, ColumnDescription
 from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.answers import one_spelling
 from edgetrain.inputs.tables.events import EventColumn
 
 #: Kind -> why such a column is of no use here. The other kinds are named as they are.

@@ -3,8 +3,8 @@
 The operator never sees a site's rows. Each site names its columns, and answers questions with a "tally": a vector of
 counts and sums, of which only the total over all sites is used here. `describe` turns these totals into a
 `Description`, and `propose_task_source` generates a task from it by the rules of an import (`survey.py`).
-`sdk/sites/public.py` calls the first, and `operating/sites/tasks.py` the second. `contracts/sites/descriptions.py` has the
-messages, and the layout of a tally. The figures come from `described_counts.py`, `described_distributions.py` and
+`sdk/sites/public.py` calls the first, and `operating/sites/tasks.py` the second. `contracts/sites/descriptions.py` has
+the messages, and the layout of a tally. The figures come from `described_counts.py`, `described_distributions.py` and
 `survival_curves.py`.
 
 - A cell is a *value*, or a *gap* if it is empty.
@@ -26,7 +26,6 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import limits
-from edgetrain.common.text.answers import one_spelling
 from edgetrain.common.text.figures import counted
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
@@ -58,6 +57,7 @@ from edgetrain.datasets.tables.survival import check_survival_options, choose_co
 from edgetrain.datasets.tables.survival_curves import choose_time_step, describe_survival
 from edgetrain.datasets.tables.tally_questions import Tallies
 from edgetrain.errors import DataInvalid, UsageError
+from edgetrain.inputs.answers import one_spelling
 from edgetrain.inputs.tables.columns import TREND, Category, Column, Date, Number
 from edgetrain.inputs.tables.dates import START, choose_zone, parse_zone
 from edgetrain.inputs.tables.events import EventColumn

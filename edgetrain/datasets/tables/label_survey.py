@@ -10,11 +10,11 @@ from typing import Final, Literal
 
 import numpy as np
 
-from edgetrain.common.text.answers import answers_among, in_order, one_spelling
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.option_words import option
 from edgetrain.datasets.tables.people import ColumnPeople, People
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.answers import answers_among, in_order, one_spelling
 from edgetrain.inputs.tables.cells import distinct, is_number, read_cell_text
 from edgetrain.inputs.tables.persons import Persons
 from edgetrain.inputs.tables.survey import REMEMBERED, ColumnSurvey, Spread

@@ -7,9 +7,9 @@
 - the generated task `NAME`, if the new one is `NAME_trees` or `NAME_network`;
 - otherwise, a survey of all rows.
 
-`importing/tasks/proposals.py` and `sdk/tasks/creating.py` find `propose_task` by the kind of input, and write the file. A
-`TaskRequest` has what the user has given. A `Proposal` has the task's source, and the *reasons*: sentences that explain
-its settings to the user.
+`importing/tasks/proposals.py` and `sdk/tasks/creating.py` find `propose_task` by the kind of input, and write the file.
+A `TaskRequest` has what the user has given. A `Proposal` has the task's source, and the *reasons*: sentences that
+explain its settings to the user.
 
 A *survey* (`TableSurvey`) describes the label and the input columns, and `task_source` turns it into source. *Public
 values* are ranges and categories that the user knows without looking at the data. Private runs need a task that has

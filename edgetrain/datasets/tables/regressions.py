@@ -7,7 +7,6 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final, get_args
 
-from edgetrain.common.text.answers import answers_among
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts.learners import Regression
 from edgetrain.datasets.holdout.id_names import Naming, judge_name
@@ -17,6 +16,7 @@ from edgetrain.datasets.tables.sentence_encoders import adapt_to_text
 from edgetrain.datasets.tables.survey import TableSurvey
 from edgetrain.datasets.tables.survival import adapt_to_survival
 from edgetrain.errors import UsageError
+from edgetrain.inputs.answers import answers_among
 from edgetrain.inputs.tables.cells import is_number
 from edgetrain.inputs.tables.columns import TREND, Column, Date, Text, replace_columns
 

@@ -26,7 +26,6 @@ import numpy as np
 from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.common.spool import Spool
-from edgetrain.common.text.classes import note_other_classes
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts.columns import TOKENIZER, TOKENIZER_FILE, without_tokenizer_file
@@ -48,6 +47,7 @@ from edgetrain.datasets.tables.files import Tables
 from edgetrain.datasets.tables.row_ids import TableIds
 from edgetrain.datasets.tables.row_times import RowClocks, order_by_time
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.classes import note_other_classes
 from edgetrain.inputs.tables.cells import distinct, read_cell_text
 from edgetrain.inputs.tables.columns import Column, Columns, Date, Number
 from edgetrain.inputs.tables.examples import describe_skipped

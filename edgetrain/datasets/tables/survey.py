@@ -28,7 +28,6 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.phases import track
-from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
@@ -41,6 +40,7 @@ from edgetrain.datasets.tables.files import Tables
 from edgetrain.datasets.tables.label_survey import LabelColumn, LabelSurvey, Learned
 from edgetrain.datasets.tables.people import ColumnPeople, People, explain_small_groups
 from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.classes import Classes
 from edgetrain.inputs.tables.cells import clip_to_float32, distinct, read_cell_text
 from edgetrain.inputs.tables.clocks import IS_CLOCK, NAME
 from edgetrain.inputs.tables.columns import Category, Column, Columns, Number

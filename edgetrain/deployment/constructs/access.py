@@ -1,6 +1,6 @@
 """Convert grants into IAM statements, and give cdk-nag the reasons for their wildcards.
 
-Each function declares what it may touch as plain data (`edgetrain.common.grants.Access`): key patterns for each bucket,
+Each function declares what it may touch as plain data (`edgetrain.aws.grants.Access`): key patterns for each bucket,
 and partitions of the state table. `build_statements` turns that into the policy of its role.
 
 cdk-nag is a linter for CDK applications. It fails the synthesis for each `*` in a policy that has no recorded reason,
@@ -21,7 +21,7 @@ from aws_cdk import aws_dynamodb as dynamodb
 from aws_cdk import aws_iam as iam
 from aws_cdk import aws_s3 as s3
 
-from edgetrain.common.grants import Access, Objects, Rows, TableAction
+from edgetrain.aws.grants import Access, Objects, Rows, TableAction
 from edgetrain.deployment.constructs.encryption_key import build_key_statements
 from edgetrain.deployment.constructs.nag import acknowledge, acknowledge_resources
 from edgetrain.deployment.constructs.storage import Storage

@@ -17,8 +17,8 @@ from aws_cdk import aws_stepfunctions as sfn
 from constructs import Construct
 
 from edgetrain import limits
+from edgetrain.aws.function_memory import FunctionMemory
 from edgetrain.common.application.places import application_dir
-from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.deployment.constructs.container_image import IMAGE_URI, ContainerImage
 from edgetrain.deployment.constructs.encryption_key import ensure_grantable_key, grant_key_to_services
 from edgetrain.deployment.constructs.network import Network

@@ -13,7 +13,7 @@ from aws_cdk import aws_lambda as lambda_
 from constructs import Construct
 
 from edgetrain import limits
-from edgetrain.common.layer_names import Extra
+from edgetrain.aws.layer_names import Extra
 from edgetrain.deployment.packaging.archive import unpacked_bytes
 from edgetrain.deployment.packaging.layers import LayerArchives
 from edgetrain.deployment.targets import Target

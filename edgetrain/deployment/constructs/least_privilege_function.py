@@ -4,7 +4,7 @@ The function's package is only its small folder in `lambdas/`; the logic comes f
 that the function declares, and the rights to write its own log and its traces.
 
 A *state* is a step of a state machine, and a *route* is an operation of the API. An `Access`
-(`edgetrain.common.grants`) declares which objects and rows a function may use, and `build_statements` turns it into IAM
+(`edgetrain.aws.grants`) declares which objects and rows a function may use, and `build_statements` turns it into IAM
 statements. cdk-nag checks the templates against AWS's security rules, and the `acknowledge` functions record why one of
 its findings, such as a wildcard in a resource, is accepted.
 """
@@ -21,8 +21,8 @@ from aws_cdk import aws_logs as logs
 from constructs import Construct
 
 from edgetrain import limits
-from edgetrain.common import row_keys
-from edgetrain.common.grants import Access, Rows
+from edgetrain.aws import row_keys
+from edgetrain.aws.grants import Access, Rows
 from edgetrain.contracts.migration import DeploymentPart
 from edgetrain.deployment.constructs.access import (
     FUNCTION_TRACES,

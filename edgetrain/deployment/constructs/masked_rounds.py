@@ -12,8 +12,8 @@ from typing import Final
 from aws_cdk import aws_iam as iam
 from constructs import Construct
 
-from edgetrain.common.grants import Access, Objects
-from edgetrain.common.key_patterns import MASKS
+from edgetrain.aws.grants import Access, Objects
+from edgetrain.aws.key_patterns import MASKS
 from edgetrain.deployment.constructs.access import acknowledge_access, build_statements
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction

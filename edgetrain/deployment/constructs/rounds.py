@@ -1,7 +1,7 @@
 """The rounds of federated training: a function for each state with its grants, and the state machine.
 
 Most of this file is the table `STATES`. For each state it lists the objects and rows that its function may touch, and
-its memory and time limit. The key patterns are explained in `edgetrain.common.key_patterns`. If a step of
+its memory and time limit. The key patterns are explained in `edgetrain.aws.key_patterns`. If a step of
 `edgetrain.server.rounds` begins to read or write something new, it needs a grant here.
 
 The construct `Rounds` creates the functions from that table, and passes them to `training_workflow`, which defines
@@ -24,10 +24,10 @@ from aws_cdk import aws_kms as kms
 from constructs import Construct
 
 from edgetrain import __version__, keys, limits
-from edgetrain.common import row_keys
-from edgetrain.common.function_memory import FunctionMemory
-from edgetrain.common.grants import Access, Objects, Rows
-from edgetrain.common.key_patterns import (
+from edgetrain.aws import row_keys
+from edgetrain.aws.function_memory import FunctionMemory
+from edgetrain.aws.grants import Access, Objects, Rows
+from edgetrain.aws.key_patterns import (
     BASE_VERSIONS,
     BATCHES,
     BUDGET_COPIES,
@@ -78,7 +78,7 @@ from edgetrain.common.key_patterns import (
     VERSION_SPECS,
     YARDSTICKS,
 )
-from edgetrain.common.shared_grants import READS_TASK_DEVICES
+from edgetrain.aws.shared_grants import READS_TASK_DEVICES
 from edgetrain.deployment.constructs.client_role import CLIENT, ClientRole
 from edgetrain.deployment.constructs.client_role import RUN as RUN_OF_SESSION
 from edgetrain.deployment.constructs.layers import Layers

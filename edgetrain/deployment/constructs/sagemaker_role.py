@@ -14,7 +14,7 @@ from aws_cdk import ArnFormat, Stack
 from aws_cdk import aws_iam as iam
 from constructs import Construct
 
-from edgetrain.common.grants import Access
+from edgetrain.aws.grants import Access
 from edgetrain.deployment.constructs.access import acknowledge_access, build_statements
 from edgetrain.deployment.constructs.nag import acknowledge_resources
 from edgetrain.deployment.constructs.storage import Storage

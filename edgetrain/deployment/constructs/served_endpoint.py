@@ -16,8 +16,8 @@ from aws_cdk import aws_sagemaker as sagemaker
 from constructs import Construct
 
 from edgetrain import keys
-from edgetrain.common import key_patterns, row_keys
-from edgetrain.common.grants import Access, Objects, Rows
+from edgetrain.aws import key_patterns, row_keys
+from edgetrain.aws.grants import Access, Objects, Rows
 from edgetrain.deployment.constructs.container_image import ContainerImage
 from edgetrain.deployment.constructs.sagemaker_role import SageMakerRole
 from edgetrain.deployment.constructs.storage import Storage

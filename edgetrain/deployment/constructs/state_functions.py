@@ -9,8 +9,8 @@ from aws_cdk import Duration
 from aws_cdk import aws_lambda as lambda_
 from constructs import Construct
 
-from edgetrain.common.grants import Access
-from edgetrain.common.key_patterns import SERVED
+from edgetrain.aws.grants import Access
+from edgetrain.aws.key_patterns import SERVED
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.deployment.constructs.network import Network

@@ -18,7 +18,7 @@ from aws_cdk import aws_s3 as s3
 from constructs import Construct
 
 from edgetrain import keys, limits
-from edgetrain.common.key_patterns import NOISE_SEEDS
+from edgetrain.aws.key_patterns import NOISE_SEEDS
 from edgetrain.deployment.constructs.nag import acknowledge
 from edgetrain.errors import UsageError
 

@@ -11,8 +11,8 @@ from aws_cdk import aws_iam as iam
 from constructs import Construct
 
 from edgetrain import limits
-from edgetrain.common.grants import Access
-from edgetrain.common.layer_names import Extra
+from edgetrain.aws.grants import Access
+from edgetrain.aws.layer_names import Extra
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.deployment.constructs.outputs import add_outputs

@@ -27,8 +27,8 @@ from aws_cdk import aws_stepfunctions as sfn
 from aws_cdk import aws_stepfunctions_tasks as tasks
 from constructs import Construct
 
-from edgetrain.common import key_patterns as patterns
-from edgetrain.common.grants import Access, Objects
+from edgetrain.aws import key_patterns as patterns
+from edgetrain.aws.grants import Access, Objects
 from edgetrain.contracts import STARTED_BY, RunInput
 from edgetrain.contracts.sample_inputs import sample_input
 from edgetrain.deployment.constructs.access import (

@@ -16,8 +16,8 @@ from aws_cdk import aws_events_targets as targets
 from constructs import Construct
 
 from edgetrain import limits
-from edgetrain.common.grants import Access, Objects, Rows
-from edgetrain.common.key_patterns import DELETIONS, RUN
+from edgetrain.aws.grants import Access, Objects, Rows
+from edgetrain.aws.key_patterns import DELETIONS, RUN
 from edgetrain.contracts import ExpireUpdatesRequest
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction

@@ -15,8 +15,8 @@ from typing import Any
 
 from pydantic import TypeAdapter
 
+from edgetrain.aws.telemetry import Measures
 from edgetrain.common.p256 import new_key, private_pem, read_private
-from edgetrain.common.telemetry import Measures
 from edgetrain.contracts import MIN_MASKED, KeeperQuestion, KeyQuestion, SeedsQuestion
 from edgetrain.deployment.handlers.lambda_runtime import PATIENT, Handler, Telemetry, client, named
 from edgetrain.federated.masking.asking import MaskKeeper

@@ -20,7 +20,7 @@ from aws_lambda_powertools.logging.utils import copy_config_to_registered_logger
 from aws_lambda_powertools.metrics import MetricUnit
 from aws_lambda_powertools.utilities.typing import LambdaContext
 
-from edgetrain.common.telemetry import COLD_START, REASON, SERVICE, TASK, Measures
+from edgetrain.aws.telemetry import COLD_START, REASON, SERVICE, TASK, Measures
 from edgetrain.deployment.handlers.descriptions import new_session
 from edgetrain.storage.aws_clients import ClientOptions, create_client
 

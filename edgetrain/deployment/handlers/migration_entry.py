@@ -15,8 +15,8 @@ from typing import Any, Final
 from aws_lambda_powertools.utilities.typing import LambdaContext
 
 from edgetrain import __version__
-from edgetrain.common import row_keys
-from edgetrain.common.telemetry import Measures
+from edgetrain.aws import row_keys
+from edgetrain.aws.telemetry import Measures
 from edgetrain.contracts.migration import MigrationRow
 from edgetrain.deployment.handlers.attempts import Attempts
 from edgetrain.deployment.handlers.lambda_runtime import PATIENT, Handler, Telemetry, client, named

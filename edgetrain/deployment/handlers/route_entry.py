@@ -28,7 +28,7 @@ from aws_lambda_powertools.utilities.typing import LambdaContext
 from botocore.exceptions import BotoCoreError, ClientError
 
 from edgetrain import __version__
-from edgetrain.common.telemetry import Measures
+from edgetrain.aws.telemetry import Measures
 from edgetrain.contracts import Contract
 from edgetrain.deployment.handlers.lambda_runtime import PROMPT, Handler, Telemetry, client
 from edgetrain.deployment.handlers.migration_gate import make_gate

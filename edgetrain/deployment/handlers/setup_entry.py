@@ -14,8 +14,8 @@ from typing import Any, Final
 
 from aws_lambda_powertools.utilities.typing import LambdaContext
 
-from edgetrain.common.setup_parts import RESULT, SETUP_TYPE
-from edgetrain.common.telemetry import Measures
+from edgetrain.aws.setup_parts import RESULT, SETUP_TYPE
+from edgetrain.aws.telemetry import Measures
 from edgetrain.deployment.handlers.attempts import Attempts, describe_failure
 from edgetrain.deployment.handlers.lambda_runtime import Handler, Telemetry
 from edgetrain.deployment.handlers.resource_responses import make_response, upload_response

@@ -19,7 +19,7 @@ from typing import Any, Final
 
 from pydantic import BaseModel
 
-from edgetrain.common.setup_parts import PARTS, Part
+from edgetrain.aws.setup_parts import PARTS, Part
 from edgetrain.contracts.detectors import COCO_TASK, PRETRAINED_TASK
 from edgetrain.contracts.sample_inputs import SAMPLE_TASK
 from edgetrain.deployment.handlers.attempts import Attempts

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from aws_lambda_powertools.utilities.typing import LambdaContext
 
-from edgetrain.common.telemetry import Measures
+from edgetrain.aws.telemetry import Measures
 from edgetrain.contracts import SiteStep
 from edgetrain.deployment.handlers.lambda_runtime import PATIENT, Handler, Telemetry, client, named
 from edgetrain.errors import ApiUnavailable, TransferUnfinished, TransientError

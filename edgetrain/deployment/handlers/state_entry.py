@@ -24,9 +24,9 @@ import boto3
 from botocore.exceptions import ClientError
 
 from edgetrain import limits
-from edgetrain.common.architectures import this_architecture
-from edgetrain.common.function_memory import FunctionMemory
-from edgetrain.common.telemetry import Measures
+from edgetrain.aws.architectures import this_architecture
+from edgetrain.aws.function_memory import FunctionMemory
+from edgetrain.aws.telemetry import Measures
 from edgetrain.contracts import Contract
 from edgetrain.deployment.handlers.descriptions import new_session
 from edgetrain.deployment.handlers.lambda_runtime import (

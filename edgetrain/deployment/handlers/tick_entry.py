@@ -5,7 +5,7 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Any
 
-from edgetrain.common.telemetry import Measures
+from edgetrain.aws.telemetry import Measures
 from edgetrain.deployment.handlers.lambda_runtime import Handler, Telemetry
 from edgetrain.deployment.handlers.migration_gate import make_gate
 

@@ -13,10 +13,10 @@ from dataclasses import asdict, dataclass
 from typing import Any, Final
 
 from edgetrain import keys
-from edgetrain.common.text.answers import EVERY
 from edgetrain.common.text.names import plain
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.columns import NO_TOKEN
+from edgetrain.inputs.answers import EVERY
 from edgetrain.inputs.declarations import find_served_settings
 from edgetrain.inputs.logs.spec import BETWEEN_COLUMNS, Windows
 from edgetrain.inputs.logs.steps import UNIT_SECONDS

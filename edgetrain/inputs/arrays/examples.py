@@ -17,11 +17,11 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.classes import Classes, advise_on_fraction
 from edgetrain.contracts import Kind
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.arrays.files import ArrayInvalid, open_npz
 from edgetrain.inputs.arrays.label_arrays import classes_of_steps, numbers, several_labels
+from edgetrain.inputs.classes import Classes, advise_on_fraction
 from edgetrain.notes import describe_fault
 
 FloatArray = npt.NDArray[np.float32]

@@ -22,9 +22,9 @@ from typing import Any
 import numpy as np
 
 from edgetrain.common.array_types import Array, Float32
-from edgetrain.common.text.classes import Classes
 from edgetrain.contracts.heads import Head, locate_heads
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.classes import Classes
 
 
 def convert_given_labels(

@@ -14,8 +14,8 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.classes import Classes, advise_on_fraction
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.classes import Classes, advise_on_fraction
 
 
 def several_labels(where: str, y: Array, names: Sequence[str]) -> npt.NDArray[np.int32]:

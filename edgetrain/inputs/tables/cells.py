@@ -23,9 +23,9 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.classes import MAX_SHOWN_LENGTH
 from edgetrain.common.text.numbers import Cell, Mark, number_in
 from edgetrain.common.text.values import BOOLEANS
+from edgetrain.inputs.classes import MAX_SHOWN_LENGTH
 from edgetrain.inputs.tables.blocks import Repeated, decode_cells, view_bytes
 from edgetrain.inputs.tables.packed import Cells, PackedColumn
 

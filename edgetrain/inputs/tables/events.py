@@ -11,12 +11,12 @@ from typing import Final, Self
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.answers import EVERY
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.values import BOOLEANS, number_of
 from edgetrain.contracts.tasks import InputSpec
 from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.answers import EVERY
 from edgetrain.inputs.tables.cells import TOO_LARGE_NUMBER, find_too_large, spell_number
 from edgetrain.inputs.tables.labels import WITHOUT_LABEL
 from edgetrain.inputs.tables.table import Table, index_words

@@ -16,12 +16,12 @@ from typing import Self
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts import SAMPLE_WEIGHT, Kind, TaskSpec
 from edgetrain.contracts.heads import Head
 from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.classes import Classes
 from edgetrain.inputs.tables.columns import Category, Columns, Number, Text
 from edgetrain.inputs.tables.events import EventColumn, with_signed_times
 from edgetrain.inputs.tables.head_labels import extract_head_labels

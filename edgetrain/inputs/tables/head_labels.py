@@ -12,8 +12,8 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.classes import Classes
 from edgetrain.contracts.heads import Head, locate_heads
+from edgetrain.inputs.classes import Classes
 from edgetrain.inputs.tables.labels import with_classes, with_numbers
 from edgetrain.inputs.tables.table import Table
 

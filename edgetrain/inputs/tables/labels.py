@@ -15,11 +15,11 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.answers import same_answers
-from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.answers import same_answers
+from edgetrain.inputs.classes import Classes
 from edgetrain.inputs.tables.cells import TOO_LARGE_NUMBER, distinct, find_too_large, read_cell_text
 from edgetrain.inputs.tables.table import Table, count_words, index_words
 from edgetrain.inputs.tables.tags import index_texts, split_tags

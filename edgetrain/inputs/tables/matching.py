@@ -25,11 +25,11 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.answers import answers_among
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.values import number_of
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.columns import NO_TOKEN
+from edgetrain.inputs.answers import answers_among
 from edgetrain.inputs.tables.columns import TREND, Category, Column, Columns, Date, Number, Text
 
 

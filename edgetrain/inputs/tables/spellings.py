@@ -16,7 +16,7 @@ from typing import Final
 
 import numpy as np
 
-from edgetrain.common.text.answers import EVERY
+from edgetrain.inputs.answers import EVERY
 from edgetrain.inputs.tables.cells import NO_NUMBER, gap_numbers, read_cell_text
 from edgetrain.inputs.tables.marks import find_readings
 from edgetrain.inputs.tables.table import Table

@@ -25,11 +25,11 @@ from zlib import crc32
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.answers import one_spelling
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.numbers import Cell
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.answers import one_spelling
 from edgetrain.inputs.tables.cells import (
     FIRST_ROWS,
     TOO_LARGE_NUMBER,

@@ -24,11 +24,11 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.answers import answers_among
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.numbers import Cell, Mark, number_in
 from edgetrain.common.text.option_words import or_option
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.answers import answers_among
 from edgetrain.inputs.tables.cells import (
     FIRST_ROWS,
     THOUSANDS,

@@ -22,11 +22,11 @@ import numpy.typing as npt
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.answers import EVERY, answers_among, place_answers, same_answers
 from edgetrain.common.text.names import SHOWN, listed, plain
 from edgetrain.common.text.numbers import Cell
 from edgetrain.common.text.option_words import option, or_option
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.answers import EVERY, answers_among, place_answers, same_answers
 from edgetrain.inputs.tables.cells import (
     NO_NUMBER,
     THOUSANDS,

@@ -9,9 +9,9 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
 from edgetrain import keys
-from edgetrain.common import key_patterns as patterns
-from edgetrain.common import row_keys
-from edgetrain.common.grants import Access, Objects, Rows
+from edgetrain.aws import key_patterns as patterns
+from edgetrain.aws import row_keys
+from edgetrain.aws.grants import Access, Objects, Rows
 from edgetrain.migrations.steps import Step
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from datetime import datetime
 from typing import Any
 
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import DeviceRow
 from edgetrain.migrations.deployment.stored_rows import read_pages, rewrite
 from edgetrain.migrations.deployment.stores import Stores

@@ -8,7 +8,7 @@ from functools import partial
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.common.p256 import is_signed
 from edgetrain.contracts import EnrolmentRow, SiteRow
 from edgetrain.errors import DataInvalid

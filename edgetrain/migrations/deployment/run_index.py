@@ -3,9 +3,9 @@
 from collections.abc import Iterator
 from typing import Final
 
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
+from edgetrain.aws.row_keys import DYNAMO_RUN_INDEX as INDEX
 from edgetrain.common.at_once import map_at_once
-from edgetrain.common.row_keys import DYNAMO_RUN_INDEX as INDEX
 from edgetrain.contracts import Contract, RunRow
 from edgetrain.migrations.deployment.stores import Stores
 from edgetrain.server.state.run_index import RunCount, StoredRunIndex, list_keys

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Final
 
 from edgetrain import __version__
-from edgetrain.common.row_keys import DYNAMO_MIGRATION
+from edgetrain.aws.row_keys import DYNAMO_MIGRATION
 from edgetrain.contracts.migration import DeploymentPart, MigrationRow
 from edgetrain.errors import DataInvalid
 from edgetrain.migrations.deployment.stores import Stores

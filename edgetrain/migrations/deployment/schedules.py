@@ -6,7 +6,7 @@ from functools import partial, reduce
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts.schedules import Attempt, TaskSchedule
 from edgetrain.migrations.deployment.settings import EVERY_DAYS, MONTHLY_DOLLARS
 from edgetrain.migrations.deployment.stored_rows import Json, list_tasks, rewrite

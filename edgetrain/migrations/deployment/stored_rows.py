@@ -6,7 +6,7 @@ from itertools import batched
 from typing import Any, Final
 
 from edgetrain import keys
-from edgetrain.common import key_patterns, row_keys
+from edgetrain.aws import key_patterns, row_keys
 from edgetrain.errors import TransientError
 from edgetrain.migrations.deployment.stores import Stores
 from edgetrain.storage.rows import BODY, CHANGES, TableRows, unchanged

@@ -22,14 +22,14 @@ import numpy.typing as npt
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
-from edgetrain.common.client_results import average_by_client, rank_clients
-from edgetrain.common.intervals import count_independent, count_sources, spread_of_score
 from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES
 from edgetrain.contracts.assessment import ClientResults
 from edgetrain.contracts.quality import BoxCounts, Findings, SeenPicture
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.detection.scoring import Matches, errors_by_image, matches_of, weigh_precision
 from edgetrain.models.detection.thresholds import ScoreCounts, counts_by_class
+from edgetrain.models.scoring.client_results import average_by_client, rank_clients
+from edgetrain.models.scoring.intervals import count_independent, count_sources, spread_of_score
 
 #: For each image, its detections.
 Detected = Sequence[Sequence[Detection]]

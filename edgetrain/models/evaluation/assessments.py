@@ -23,7 +23,6 @@ from collections.abc import Mapping
 from typing import Final
 
 from edgetrain.common.text.figures import counted, format_percent
-from edgetrain.common.text.metric_words import format_metric, name_metric
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.warning_label import WARNING
 from edgetrain.contracts import SHORT_METRICS, metric_of
@@ -36,6 +35,7 @@ from edgetrain.models.evaluation.detectors import TESTED_BY, describe_sources, n
 from edgetrain.models.evaluation.heads import combine_head_verdicts
 from edgetrain.models.evaluation.naive_answers import NaiveComparison, compare_with_naive
 from edgetrain.models.evaluation.probabilities import write_thresholds_line
+from edgetrain.models.scoring.metric_words import format_metric, name_metric
 
 #: The metrics by which a model is compared with the constant answer if the task's score is not among them,
 #: in this order.

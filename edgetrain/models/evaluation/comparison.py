@@ -12,7 +12,6 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from edgetrain.common.text.metric_words import format_apart, format_metric, name_metric
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.warning_label import WARNING, has_label
 from edgetrain.contracts import AT_SITES, Manifest, metric_of
@@ -27,6 +26,7 @@ from edgetrain.models.evaluation.verdicts import (
     read_published_result,
     verdict_on,
 )
+from edgetrain.models.scoring.metric_words import format_apart, format_metric, name_metric
 
 Metrics = Mapping[str, float]
 #: Tolerance for rounding errors: 0.95 - 0.94 is slightly more than 0.01.

@@ -16,8 +16,6 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from edgetrain.common.client_results import rank_evaluations
-from edgetrain.common.text.metric_words import format_metric, name_metric
 from edgetrain.contracts import ReportedRound, RunRecord, TaskSpec, metric_of
 from edgetrain.contracts.assessment import Assessment, PublishedResult, TestedBy
 from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
@@ -35,6 +33,8 @@ from edgetrain.models.evaluation.omissions import list_omission_advice, list_omi
 from edgetrain.models.evaluation.private_results import list_private_remarks
 from edgetrain.models.evaluation.probabilities import list_threshold_remarks
 from edgetrain.models.evaluation.verdicts import SPENDS_MORE, add_history, append_caveats, verdict_of
+from edgetrain.models.scoring.client_results import rank_evaluations
+from edgetrain.models.scoring.metric_words import format_metric, name_metric
 from edgetrain.notes import has_code
 
 #: The remark for a score that is clearly worse than the published one. `describe_evaluation` adds its ending.

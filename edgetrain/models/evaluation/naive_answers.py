@@ -8,9 +8,9 @@ import math
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from edgetrain.common.text.metric_words import format_apart, format_metric, name_metric
 from edgetrain.contracts.assessment import AnswerResults
 from edgetrain.contracts.metrics import choose_naive_metric
+from edgetrain.models.scoring.metric_words import format_apart, format_metric, name_metric
 
 
 @dataclass(frozen=True)

@@ -14,12 +14,12 @@ have not.
 """
 
 from edgetrain.common.text.figures import counted, format_percent
-from edgetrain.common.text.metric_words import name_metric
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.warning_label import remove_label
 from edgetrain.contracts.omissions import Omissions
 from edgetrain.contracts.results import ModelResults
 from edgetrain.contracts.verdicts import Verdict
+from edgetrain.models.scoring.metric_words import name_metric
 
 
 def describe_unknown_omissions(owners: str) -> str:

@@ -16,11 +16,11 @@ from pydantic import ValidationError
 
 from edgetrain import keys
 from edgetrain.common.text.figures import counted
-from edgetrain.common.text.metric_words import format_apart, name_metric
 from edgetrain.common.text.warning_label import WARNING
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.onnx_checks import OnnxCheck
 from edgetrain.errors import DataInvalid, ObjectNotFound
+from edgetrain.models.scoring.metric_words import format_apart, name_metric
 
 UNMEASURED: Final = (
     f"The served {keys.ONNX_FILE} has not been measured on labelled examples, so it may differ from the trainer: try "

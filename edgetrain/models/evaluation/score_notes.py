@@ -8,9 +8,9 @@ from collections.abc import Iterable
 from typing import Final
 
 from edgetrain.common.text.figures import counted
-from edgetrain.common.text.metric_words import format_metric, name_metric
 from edgetrain.contracts.metrics import BASELINES, is_score
 from edgetrain.contracts.round_metrics import RoundChoice
+from edgetrain.models.scoring.metric_words import format_metric, name_metric
 
 ADD_SCORE: Final = "add a score such as `balanced_accuracy` or `auc` to the task's `metrics`"
 

@@ -3,9 +3,9 @@
 from typing import Final
 
 from edgetrain.common.text.figures import counted, format_percent, plain
-from edgetrain.common.text.metric_words import format_metric, name_metric
 from edgetrain.contracts.metrics import CONCORDANCE
 from edgetrain.contracts.subgroups import GroupResult, MeanAnswer, Subgroups, SubgroupTable
+from edgetrain.models.scoring.metric_words import format_metric, name_metric
 
 #: The most classes, labels or numbers that get a row in each group.
 MAX_MEANS: Final = 5

@@ -18,7 +18,6 @@ from collections.abc import Mapping
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.common.text.metric_words import format_apart, name_metric
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.assessment import Assessment, ClassCounts
 from edgetrain.contracts.probabilities import MAX_NAMED_THRESHOLDS
@@ -26,6 +25,7 @@ from edgetrain.contracts.verdicts import Comparison, InterfaceChange
 from edgetrain.models.evaluation.assessments import describe_alarms, describe_finds
 from edgetrain.models.evaluation.probabilities import MAX_NAMED_CLASSES, format_threshold
 from edgetrain.models.evaluation.verdicts import find_rare_class
+from edgetrain.models.scoring.metric_words import format_apart, name_metric
 
 #: Thresholds by class, as a lineage has them. Empty if the most likely class is predicted.
 Named = Mapping[str, float]

@@ -11,7 +11,6 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.common.text.metric_words import format_metric, name_metric
 from edgetrain.contracts import Manifest, MetricSpread, ScoredModel
 from edgetrain.contracts.assessment import Assessment, PublishedResult
 from edgetrain.contracts.learners import Regression, Trees
@@ -36,6 +35,7 @@ from edgetrain.models.evaluation.probabilities import (
 )
 from edgetrain.models.evaluation.score_notes import describe_choice, explain_score
 from edgetrain.models.evaluation.stronger_model import suggest_stronger_model
+from edgetrain.models.scoring.metric_words import format_metric, name_metric
 
 #: Follows all advice to train a private model again.
 SPENDS_MORE: Final = (

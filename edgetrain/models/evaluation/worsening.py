@@ -11,12 +11,12 @@ fraction of the expected value. For any other metric it is a plain difference.
 import math
 from typing import Final
 
-from edgetrain.common.text.metric_words import format_metric, name_metric
 from edgetrain.contracts import metric_of
 from edgetrain.contracts.evaluations import Evaluation
 from edgetrain.contracts.results import find_effective
 from edgetrain.models.evaluation.chance import estimate_chance, scale_deviation
 from edgetrain.models.evaluation.comparison import is_worse
+from edgetrain.models.scoring.metric_words import format_metric, name_metric
 
 #: The margins on very many examples: the difference for most metrics, and the fraction for an error with a unit.
 SCORE_MARGIN: Final = 0.05

@@ -19,7 +19,6 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Float64
-from edgetrain.common.decisions import decide_classes
 from edgetrain.common.text.figures import counted
 from edgetrain.contracts import Kind
 from edgetrain.contracts.drift import Counts
@@ -32,6 +31,7 @@ from edgetrain.inputs.declarations import (
 from edgetrain.inputs.examples import Span, name_times
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.inference.outliers import Outliers, describe_outliers, join_outliers
+from edgetrain.models.scoring.decisions import decide_classes
 
 #: The probability from which one of several labels counts as present.
 MULTILABEL_THRESHOLD: Final = 0.5

@@ -14,7 +14,6 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array, Float64
-from edgetrain.common.decisions import decide_classes
 from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
 from edgetrain.federated.auxiliary_tensors import Tensors
 from edgetrain.inputs.declarations import find_encoding_settings
@@ -22,6 +21,7 @@ from edgetrain.models.personal.examples import Examples
 from edgetrain.models.runtime.metrics.heads import split_heads
 from edgetrain.models.runtime.metrics.task_metrics import complete_logits
 from edgetrain.models.runtime.training_program import TrainingProgram
+from edgetrain.models.scoring.decisions import decide_classes
 
 #: A class with fewer training examples is scarce.
 MIN_CLASS_EXAMPLES: Final = 5

@@ -20,7 +20,9 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.equal_rows import (
+from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
+from edgetrain.inputs.declarations import find_encoding_settings
+from edgetrain.inputs.equal_rows import (
     MIN_COMMON_COUNT,
     MIN_COMMON_SHARE,
     Keys,
@@ -28,8 +30,6 @@ from edgetrain.common.equal_rows import (
     has_few_combinations,
     hash_rows,
 )
-from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
-from edgetrain.inputs.declarations import find_encoding_settings
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.models.personal.examples import Examples
 

@@ -15,11 +15,11 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from edgetrain.common.array_types import Array, Float64
-from edgetrain.common.source_folds import number_sources
 from edgetrain.contracts import TaskSpec
 from edgetrain.inputs.declarations import find_encoding_settings
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.models.personal.examples import Examples
+from edgetrain.models.scoring.source_folds import number_sources
 
 FOLDS: Final = 5
 #: A network gets fewer folds, because each costs a whole training. A log has `FOLDS` in any case.

@@ -20,7 +20,6 @@ import numpy as np
 
 from edgetrain import keys
 from edgetrain.common.array_types import Array
-from edgetrain.common.decisions import move_thresholds
 from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.errors import ProgramInvalid
@@ -39,6 +38,7 @@ from edgetrain.models.runtime.metrics.subgroups import ModelAnswers
 from edgetrain.models.runtime.metrics.task_metrics import accuracy_by_label, is_single_logit
 from edgetrain.models.runtime.stored_examples import NOTHING_BESIDE, Beside, require_weight, weigh_answers
 from edgetrain.models.runtime.training_program import TrainingProgram
+from edgetrain.models.scoring.decisions import move_thresholds
 
 #: The lowest score of a detection that is measured. It is low because average precision ranks all detections, also
 #: those below the detector's own threshold.

@@ -19,7 +19,6 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array, Float32
-from edgetrain.common.text.coefficients import mention_test
 from edgetrain.contracts import SOURCES, Manifest, TaskSpec
 from edgetrain.contracts.coefficients import Coefficients
 from edgetrain.errors import ProgramInvalid
@@ -33,6 +32,7 @@ from edgetrain.models.runtime.features import Seen, hash_examples
 from edgetrain.models.runtime.labels import CHECKS
 from edgetrain.models.runtime.native.trees import NativeKernels
 from edgetrain.models.runtime.training_program import TrainingProgram
+from edgetrain.models.scoring.coefficients import mention_test
 
 #: The sets of examples whose scores a `StandaloneProgram` keeps: a run's test and validation examples.
 MAX_CACHED_SETS: Final = 2

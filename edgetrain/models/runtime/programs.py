@@ -19,10 +19,10 @@ import numpy as np
 
 from edgetrain.common.array_types import Array, Float32
 from edgetrain.common.cores import usable_cores
-from edgetrain.common.delivery import NO_FILES, Delivery
 from edgetrain.contracts import ClientSettings, RoundTerms, TaskSpec
 from edgetrain.contracts.tasks import Thresholds
 from edgetrain.errors import ProgramInvalid
+from edgetrain.models.delivery import NO_FILES, Delivery
 from edgetrain.models.runtime.learners import StandaloneProgram
 from edgetrain.models.runtime.optimizers import Optimizer
 from edgetrain.models.runtime.own_data import Inputs, OwnData, Reader

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from typing import Final
 
 from edgetrain.cloud.federation import Federation
-from edgetrain.common.text.turnout import describe_missing, describe_wait
 from edgetrain.contracts.schedules import Attempt
+from edgetrain.federated.fleet.turnout import describe_missing, describe_wait
 from edgetrain.runs.awaited_devices import name_awaited_devices
 from edgetrain.runs.shown_rounds import is_round_shown
 from edgetrain.server.history.rounds import RunHistory

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 
 from botocore.exceptions import ClientError
 
-from edgetrain.common.accounts import EMAIL, new_password
+from edgetrain.aws.accounts import EMAIL, new_password
 from edgetrain.contracts.feedback import REVIEWERS
 from edgetrain.contracts.run_input import ADMINS
 from edgetrain.contracts.scopes import OPERATORS, written

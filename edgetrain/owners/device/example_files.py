@@ -24,7 +24,6 @@ from edgetrain.clients.device.keeping import name_class_folders
 from edgetrain.common.array_types import Array
 from edgetrain.common.bounded_reads import read_file_or_pipe
 from edgetrain.common.options import list_texts
-from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import SiteData
@@ -40,6 +39,7 @@ from edgetrain.datasets.tables.frames import (
 from edgetrain.errors import DataFileInvalid, InputInvalid, PictureInvalid
 from edgetrain.inputs.arrays.encode import ensure_batch_axis
 from edgetrain.inputs.arrays.head_labels import convert_given_labels
+from edgetrain.inputs.classes import Classes
 from edgetrain.inputs.declarations import find_served_settings
 from edgetrain.inputs.images.decoding import OwnImage, read_pixels
 from edgetrain.inputs.logs.spec import Windows

@@ -12,7 +12,6 @@ from typing import Any
 
 from edgetrain.cloud.registry import find_model
 from edgetrain.cloud.session import Session
-from edgetrain.common.text.chosen_thresholds import choose_thresholds, name_chosen_thresholds
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.contracts.probabilities import normalize_thresholds
@@ -20,6 +19,7 @@ from edgetrain.errors import InvalidRunInput, UsageError
 from edgetrain.federated.privacy.budgets import refuse_without_privacy
 from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.models.evaluation.verdicts import find_rare_class
+from edgetrain.models.scoring.chosen_thresholds import choose_thresholds, name_chosen_thresholds
 from edgetrain.sdk.runs.evaluating import measure_in_run, require_own_spec
 from edgetrain.server.state.current_task import find_index
 from edgetrain.server.state.threshold_versions import publish_with_thresholds

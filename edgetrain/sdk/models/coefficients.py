@@ -11,7 +11,6 @@ from typing import Any, overload
 
 from edgetrain import keys
 from edgetrain.arguments.calls import word_for_python
-from edgetrain.common.text.coefficients import list_cells, list_headings
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
@@ -21,6 +20,7 @@ from edgetrain.exporting.coefficient_files import COLUMNS, tabulate_folder
 from edgetrain.exporting.folder_checks import check_model_files
 from edgetrain.exporting.saved_files import find_version_folder
 from edgetrain.exporting.staged_models import StagedModel
+from edgetrain.models.scoring.coefficients import list_cells, list_headings
 
 
 @word_for_python()

@@ -25,9 +25,7 @@ from edgetrain.arguments.calls import word_for_python
 from edgetrain.arguments.data_options import attach_options
 from edgetrain.arguments.keywords import EvaluateOptions
 from edgetrain.common.array_types import Array
-from edgetrain.common.delivery import NO_FILES, Delivery
 from edgetrain.common.quiet import quiet
-from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
@@ -53,6 +51,7 @@ from edgetrain.inputs.declarations import find_kind
 from edgetrain.inputs.logs.spec import LOGS
 from edgetrain.inputs.tables.grouping import require_rows
 from edgetrain.inputs.tables.matching import match_classes
+from edgetrain.models.delivery import NO_FILES, Delivery
 from edgetrain.models.detection.baselines import constant_metrics
 from edgetrain.models.detection.centres import MIN_SCORE
 from edgetrain.models.detection.findings import findings_in
@@ -70,6 +69,7 @@ from edgetrain.models.runtime.metrics.tallies import assess_on, assess_tally, me
 from edgetrain.models.runtime.own_data import as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 from edgetrain.models.runtime.trainers.program import TrainerProgram, load_program
+from edgetrain.models.scoring.chosen_thresholds import choose_thresholds
 from edgetrain.notes import has_code
 from edgetrain.predicting.labelled_files import LabelledExamples, read_labelled, read_own_data
 from edgetrain.predicting.trained_examples import UNCHECKED, TrainedExamples

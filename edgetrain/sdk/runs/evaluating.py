@@ -20,17 +20,17 @@ from edgetrain import keys
 from edgetrain.arguments.argument_types import LabelledLike, ThresholdsLike
 from edgetrain.cloud.registry import find_model, stage_version
 from edgetrain.cloud.session import Session, format_task_argument
-from edgetrain.common.text.chosen_thresholds import name_chosen_thresholds
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
-from edgetrain.common.text.turnout import describe_missing
 from edgetrain.contracts import Manifest, ProgramPointer, TaskSpec
 from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
 from edgetrain.documents.runs import RunDocument
 from edgetrain.errors import UsageError
+from edgetrain.federated.fleet.turnout import describe_missing
 from edgetrain.inputs.tables.grouping import parse_grouping
 from edgetrain.models.evaluation.evaluations import join_evaluations
 from edgetrain.models.evaluation.verdicts import find_rare_class
+from edgetrain.models.scoring.chosen_thresholds import name_chosen_thresholds
 from edgetrain.runs.inputs import WantedRun
 from edgetrain.runs.planning import describe_masks, site_needs
 from edgetrain.runs.privacy.evaluations import check_evaluation

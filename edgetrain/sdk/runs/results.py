@@ -412,7 +412,7 @@ class Result:
             explain: As in `edgetrain.predict`.
             **options: The data options of `edgetrain.predict`.
         """
-        from edgetrain.common.text.chosen_thresholds import name_chosen_thresholds
+        from edgetrain.models.scoring.chosen_thresholds import name_chosen_thresholds
         from edgetrain.predicting.answering import predict_from_files
 
         rows = attach_options(rows, options)

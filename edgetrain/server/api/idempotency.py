@@ -21,7 +21,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Final
 
 from edgetrain import limits
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import Contract
 from edgetrain.errors import RequestRefused, ServiceBusy
 from edgetrain.server.api.http import IDEMPOTENCY_KEY, Action, Request, Response

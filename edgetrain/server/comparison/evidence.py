@@ -14,7 +14,6 @@ from statistics import median_low
 from typing import Final, Protocol
 
 from edgetrain import keys
-from edgetrain.common.client_results import rank_evaluations
 from edgetrain.contracts import DataIndex, EvaluatedRound, Manifest, ReportedRound, RunRecord, TaskSpec
 from edgetrain.contracts.assessment import ClientResults
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
@@ -24,6 +23,7 @@ from edgetrain.contracts.yardsticks import FoundExamples, ReleaseTerms, Training
 from edgetrain.inputs.declarations import is_forecast
 from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.models.evaluation.yardsticks import count_finds, count_imported, make_yardstick, shorten
+from edgetrain.models.scoring.client_results import rank_evaluations
 from edgetrain.server.comparison.facts import TrackRecord
 from edgetrain.server.state.state_table import StateTable
 from edgetrain.server.state.version_interfaces import read_version_spec

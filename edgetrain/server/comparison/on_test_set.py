@@ -1,8 +1,8 @@
 """Measure the live version on a new version's test set, so that a promotion compares both on the same examples.
 
-`measure_both` does that for a run's version and for `operating/versions/comparing.py`, and ScoreModel calls `measure_live`.
-Evaluations use the other functions, which serve any version and examples that were stored or labelled for another one.
-Classes and columns are then matched by name.
+`measure_both` does that for a run's version and for `operating/versions/comparing.py`, and ScoreModel calls
+`measure_live`. Evaluations use the other functions, which serve any version and examples that were stored or labelled
+for another one. Classes and columns are then matched by name.
 
 Two `task.json` are involved: `model_spec` is that of the version that is measured, and `test_spec` that of the
 examples. A `Manifest` describes a published version, whose files are in `models`, which is ModelsBucket. `index`
@@ -20,7 +20,6 @@ from pathlib import Path
 
 from edgetrain import keys
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import DataIndex, Manifest, TaskSpec
 from edgetrain.contracts.assessment import Assessment
@@ -37,6 +36,7 @@ from edgetrain.models.evaluation.yardsticks import count_finds
 from edgetrain.models.runtime.frozen import Measured, measure
 from edgetrain.models.runtime.metrics.paired import SourcedAnswers, measure_margin
 from edgetrain.models.runtime.stored_examples import decode_arrays
+from edgetrain.models.scoring.chosen_thresholds import choose_thresholds
 from edgetrain.notes import has_code
 from edgetrain.server.comparison.facts import Scores
 from edgetrain.server.state.selected_rows import keep_selected

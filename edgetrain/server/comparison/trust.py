@@ -16,7 +16,6 @@ from math import hypot, sqrt
 from statistics import median
 from typing import Final
 
-from edgetrain.common.text.metric_words import format_metric, name_metric
 from edgetrain.common.text.names import listed
 from edgetrain.contracts.assessment import ClientResults
 from edgetrain.contracts.yardsticks import FoundExamples, ReleaseTerms, Yardstick
@@ -24,6 +23,7 @@ from edgetrain.models.evaluation.chance import scale_deviation
 from edgetrain.models.evaluation.comparison import is_worse
 from edgetrain.models.evaluation.worsening import compute_margin
 from edgetrain.models.evaluation.yardsticks import compute_worth, find_shared_metric
+from edgetrain.models.scoring.metric_words import format_metric, name_metric
 from edgetrain.server.comparison.decision import Decision, Reason
 from edgetrain.server.comparison.facts import TrackRecord
 

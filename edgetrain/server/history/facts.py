@@ -10,8 +10,8 @@ A round is *closed* once its next global model is computed, and *evaluated* once
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from edgetrain.common.architectures import Architecture
-from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.aws.architectures import Architecture
+from edgetrain.aws.function_memory import FunctionMemory
 from edgetrain.contracts import (
     DataIndex,
     PrivacyCondition,

@@ -24,9 +24,8 @@ from functools import partial
 from typing import Protocol
 
 from edgetrain import keys
+from edgetrain.aws.function_memory import FunctionMemory
 from edgetrain.common.at_once import map_at_once
-from edgetrain.common.function_memory import FunctionMemory
-from edgetrain.common.text.coefficients import mention_test
 from edgetrain.contracts import (
     ClosedRound,
     Cohort,
@@ -49,6 +48,7 @@ from edgetrain.contracts.rounds import is_remote
 from edgetrain.errors import ObjectNotFound
 from edgetrain.federated.schedules import get_client_rate
 from edgetrain.models.evaluation.evaluations import describe_run_evaluation
+from edgetrain.models.scoring.coefficients import mention_test
 from edgetrain.server.history.facts import Participation, RoundFacts, RunFacts, TicketOutcomes
 from edgetrain.server.history.rounds import ROUNDS_AT_ONCE, RunHistory, read_rounds
 from edgetrain.server.state.fleet.tickets import TicketStore

@@ -18,7 +18,7 @@ from itertools import islice
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.common.telemetry import Measures
+from edgetrain.aws.telemetry import Measures
 from edgetrain.contracts import ReportRow, Rollout
 from edgetrain.contracts.drift import WatchRow
 from edgetrain.federated.fleet.selection import compute_place, make_selector

@@ -10,10 +10,10 @@ that match some patterns. If a tick's code begins to use another partition, add 
 
 from typing import Final
 
-from edgetrain.common import key_patterns as patterns
-from edgetrain.common import row_keys
-from edgetrain.common.grants import Rows
-from edgetrain.common.shared_grants import READS_TASK_DEVICES
+from edgetrain.aws import key_patterns as patterns
+from edgetrain.aws import row_keys
+from edgetrain.aws.grants import Rows
+from edgetrain.aws.shared_grants import READS_TASK_DEVICES
 
 #: Partitions whose rows WatchFleet reads and replaces: each version's counts and its judgements of drift, each task's
 #: roll-out, and the list of what an operator should look at.

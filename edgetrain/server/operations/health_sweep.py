@@ -17,7 +17,7 @@ from itertools import chain, groupby, islice
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.common.telemetry import Measures
+from edgetrain.aws.telemetry import Measures
 from edgetrain.contracts import ReportRow, Rollout
 from edgetrain.contracts.drift import Attention, HealthSweep, SourceRow, UnhealthyDevices
 from edgetrain.federated.fleet.drift_words import describe_drift

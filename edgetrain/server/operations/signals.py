@@ -16,7 +16,7 @@ from itertools import islice
 from typing import Final
 
 from edgetrain import keys, limits
-from edgetrain.common.telemetry import Measures
+from edgetrain.aws.telemetry import Measures
 from edgetrain.contracts.drift import ENDPOINT, Attention, Counts, DriftPoint, DueJudgement, Reference, Watch
 from edgetrain.federated.fleet.drift import judge_fleet, measure_change
 from edgetrain.federated.fleet.drift_words import describe_fleet

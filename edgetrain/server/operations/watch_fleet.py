@@ -25,7 +25,7 @@ from functools import cache
 from itertools import islice
 from typing import Final
 
-from edgetrain.common.telemetry import Measures
+from edgetrain.aws.telemetry import Measures
 from edgetrain.contracts import Rollout
 from edgetrain.contracts.drift import ENDPOINT, Attention, Counts, ReceivedCounts, WatchRow
 from edgetrain.errors import DataInvalid

@@ -15,12 +15,12 @@ from typing import Final, NamedTuple
 
 from edgetrain.common.text.brevity import Detail
 from edgetrain.common.text.figures import counted
-from edgetrain.common.text.metric_words import format_metric
 from edgetrain.contracts import metric_of
 from edgetrain.contracts.assessment import AnswerResults
 from edgetrain.contracts.baselines import INTERRUPTED, Baseline, Baselines, PersonalBaseline
 from edgetrain.models.evaluation.assessments import name_first_metric
 from edgetrain.models.evaluation.personal_words import describe_choices
+from edgetrain.models.scoring.metric_words import format_metric
 from edgetrain.server.reports.markup import Markup, element, table
 from edgetrain.server.reports.sections import section
 from edgetrain.server.reports.work import command

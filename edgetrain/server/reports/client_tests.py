@@ -12,10 +12,10 @@ are HTML; `element` flattens lists of them and skips None. A table's `numbers` a
 from collections.abc import Sequence
 from typing import Final
 
-from edgetrain.common.text.metric_words import name_metric
 from edgetrain.contracts import MetricSpread, metric_of
 from edgetrain.contracts.assessment import ClientResult, ClientResults
 from edgetrain.contracts.verdicts import Verdict
+from edgetrain.models.scoring.metric_words import name_metric
 from edgetrain.server.history.facts import RoundFacts
 from edgetrain.server.reports import numbers
 from edgetrain.server.reports.bars import draw_shares

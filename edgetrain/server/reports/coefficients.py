@@ -9,9 +9,9 @@ from itertools import compress
 from math import exp, log
 from typing import Final, NamedTuple
 
-from edgetrain.common.text.coefficients import format_estimates, format_p_value, format_ratios
 from edgetrain.common.text.figures import NO_BREAK, plain
 from edgetrain.contracts.coefficients import Coefficient, Coefficients
+from edgetrain.models.scoring.coefficients import format_estimates, format_p_value, format_ratios
 from edgetrain.server.reports.charts import label_ticks, ticks
 from edgetrain.server.reports.markup import Markup, element, mark_code, table
 from edgetrain.server.reports.sections import section

@@ -20,7 +20,7 @@ from math import ceil
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.aws.function_memory import FunctionMemory
 from edgetrain.contracts import RunInput
 from edgetrain.federated.batches import count_batches
 from edgetrain.server.history.facts import CountedRound, RunFacts

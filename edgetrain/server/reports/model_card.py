@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Final
 
 from edgetrain import limits
 from edgetrain.common.text.figures import counted, format_percent
-from edgetrain.common.text.metric_words import name_metric
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import DataIndex, TaskSpec
 from edgetrain.contracts.metrics import main_metric, means_words
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.federated.privacy.conditions import describe_example_epsilon, describe_privacy_loss, list_caveats
 from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
+from edgetrain.models.scoring.metric_words import name_metric
 from edgetrain.server.history.facts import RunFacts
 from edgetrain.server.reports import numbers
 from edgetrain.server.reports.markup import Markup, element, facts_list, mark_code

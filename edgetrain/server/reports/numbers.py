@@ -11,10 +11,10 @@ from typing import Final
 
 from edgetrain.common.text.figures import counted as counted
 from edgetrain.common.text.figures import plain as plain
-from edgetrain.common.text.metric_words import format_metric
 from edgetrain.contracts import metric_of
 from edgetrain.contracts.heads import TOTAL_LOSS
 from edgetrain.contracts.metrics import noise_words
+from edgetrain.models.scoring.metric_words import format_metric
 
 UNITS: Final = ("kB", "MB", "GB", "TB")
 

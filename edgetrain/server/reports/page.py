@@ -22,7 +22,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from edgetrain import __version__
-from edgetrain.common.text.metric_words import spell_metric
 from edgetrain.common.text.printable import shortened
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.baselines import Baselines
@@ -31,6 +30,7 @@ from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.federated.privacy.conditions import AS_DECLARED
 from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
 from edgetrain.models.evaluation.assessments import name_main_score
+from edgetrain.models.scoring.metric_words import spell_metric
 from edgetrain.server.history.facts import RunFacts
 from edgetrain.server.history.redaction import redact_run
 from edgetrain.server.reports import (

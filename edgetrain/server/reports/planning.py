@@ -24,10 +24,10 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain import keys, limits
-from edgetrain.common.architectures import Architecture
+from edgetrain.aws.architectures import Architecture
+from edgetrain.aws.function_memory import FunctionMemory
 from edgetrain.common.array_types import Array
 from edgetrain.common.cores import usable_cores
-from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.contracts import ClientSettings, FileEntry, ProgramPointer, RunInput, RunRecord, TaskSpec
 from edgetrain.contracts.estimates import PlanDocument
 from edgetrain.errors import UsageError

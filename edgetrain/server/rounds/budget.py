@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from edgetrain import keys
-from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.aws.function_memory import FunctionMemory
 from edgetrain.contracts import ClosedRound, EvaluatedRound, RoundCost, RunRecord, SealedRound
 from edgetrain.contracts.pauses import Pause, skip_pauses
 from edgetrain.contracts.rounds import is_remote

@@ -28,7 +28,6 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import keys, limits
-from edgetrain.common.client_results import rank_evaluations
 from edgetrain.contracts import (
     SAMPLE_WEIGHT,
     ClientData,
@@ -79,6 +78,7 @@ from edgetrain.models.runtime.norm_statistics import with_statistics_of
 from edgetrain.models.runtime.own_data import after_round, as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 from edgetrain.models.runtime.stored_examples import BESIDE, Examples, decode_examples, select_rows
+from edgetrain.models.scoring.client_results import rank_evaluations
 from edgetrain.server.history.redaction import public_result
 from edgetrain.server.history.rounds import FinishedRound, RunHistory
 from edgetrain.server.rounds.best_round import choose_best_round, read_best_round, read_kept_round

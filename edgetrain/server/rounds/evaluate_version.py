@@ -14,7 +14,6 @@ from pathlib import Path
 
 from edgetrain import keys
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.turnout import describe_missing
 from edgetrain.contracts import SAMPLE_WEIGHT, Manifest, ReportedRound, RoundRequest, RunRecord, TaskSpec
 from edgetrain.contracts.drift import EvaluationPoint
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
@@ -23,6 +22,7 @@ from edgetrain.contracts.results import RunQuality, add_source_kind
 from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.errors import InvalidRunInput, QuorumNotReached
 from edgetrain.federated import weights
+from edgetrain.federated.fleet.turnout import describe_missing
 from edgetrain.inputs.declarations import is_forecast
 from edgetrain.models.detection.baselines import constant_metrics
 from edgetrain.models.detection.findings import findings_in

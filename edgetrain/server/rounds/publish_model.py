@@ -18,7 +18,6 @@ from datetime import UTC, datetime
 from typing import Any
 
 from edgetrain import keys
-from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.contracts import (
     DetectorSpec,
     EvaluatedRound,
@@ -48,6 +47,7 @@ from edgetrain.federated.weights import decode_as_views, encode
 from edgetrain.models.detection.centres import MIN_SCORE
 from edgetrain.models.evaluation.kept_thresholds import record_thresholds, set_thresholds
 from edgetrain.models.inference.made_up_inputs import make_self_test
+from edgetrain.models.scoring.chosen_thresholds import choose_thresholds
 from edgetrain.server.rounds.best_round import read_kept_round
 from edgetrain.server.rounds.followed_thresholds import apply_threshold_change, find_new_thresholds
 from edgetrain.server.rounds.run_thresholds import read_base_thresholds

@@ -11,9 +11,9 @@ from typing import NamedTuple
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.source_folds import deal_sources, find_classes
 from edgetrain.contracts import SOURCES, DataIndex, RunRecord, TaskSpec
 from edgetrain.federated import weights
+from edgetrain.models.scoring.source_folds import deal_sources, find_classes
 from edgetrain.server.rounds.shared import RoundStores, read_test_set
 
 

@@ -17,7 +17,6 @@ import numpy.typing as npt
 
 from edgetrain import keys, limits
 from edgetrain.common.array_types import Array
-from edgetrain.common.client_results import rank_evaluations
 from edgetrain.contracts import SOURCES, ClosedRound, DataIndex, EvaluatedRound, ReportedRound, RunRecord, TaskSpec
 from edgetrain.contracts.quality import ChosenOn, Findings, Quality, Unmeasured
 from edgetrain.contracts.results import RunQuality
@@ -29,6 +28,7 @@ from edgetrain.models.detection.findings import findings_in, spread_rows, worst_
 from edgetrain.models.runtime.metrics.evaluation import detections_in, infer_answers
 from edgetrain.models.runtime.programs import Program
 from edgetrain.models.runtime.stored_examples import decode_arrays
+from edgetrain.models.scoring.client_results import rank_evaluations
 from edgetrain.server.rounds.reported_rows import find_reported_rows
 from edgetrain.server.rounds.run_thresholds import resolve_threshold
 from edgetrain.server.rounds.shared import (

@@ -19,7 +19,6 @@ from dataclasses import asdict
 
 from edgetrain import keys, limits
 from edgetrain.common.at_once import map_at_once
-from edgetrain.common.text.turnout import describe_missing
 from edgetrain.contracts import (
     Cohort,
     RunRecord,
@@ -32,6 +31,7 @@ from edgetrain.errors import (
 )
 from edgetrain.federated import invitations, sampling
 from edgetrain.federated.batches import choose_concurrency
+from edgetrain.federated.fleet.turnout import describe_missing
 from edgetrain.server.rounds.mask_seeds import collect_mask_seeds
 from edgetrain.server.rounds.participants import list_participants
 from edgetrain.server.rounds.participants.base import REQUESTS_AT_ONCE, CollectedUpdates

@@ -12,9 +12,9 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from edgetrain import keys, limits
-from edgetrain.common.architectures import Architecture
-from edgetrain.common.function_memory import FunctionMemory
-from edgetrain.common.telemetry import Measures
+from edgetrain.aws.architectures import Architecture
+from edgetrain.aws.function_memory import FunctionMemory
+from edgetrain.aws.telemetry import Measures
 from edgetrain.common.text.figures import counted
 from edgetrain.contracts import (
     DataIndex,

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from typing import Literal
 
 from edgetrain import keys
-from edgetrain.common.cold_start import ColdStart
+from edgetrain.aws.cold_start import ColdStart
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.detectors import COCO_TASK, PRETRAINED_TASK
 from edgetrain.errors import ServiceBusy, TransientError, UsageError

@@ -1,8 +1,8 @@
 """Give the owner of an e-mail address an account with the operator role, when a deployment is set up.
 
-Both the stack's custom resource (`deployment/handlers/setup_resources.py`) and `edgetrain setup` (`operating/setup/finishing.py`)
-use it, so the same address may be invited many times. Cognito mails the first password, so that no log or output has
-it.
+Both the stack's custom resource (`deployment/handlers/setup_resources.py`) and `edgetrain setup`
+(`operating/setup/finishing.py`) use it, so the same address may be invited many times. Cognito mails the first
+password, so that no log or output has it.
 
 An *account* here is a user in the deployment's Cognito user pool, and the role is membership in its group `OPERATORS`.
 `idp` is boto3's client for Cognito.
@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from botocore.exceptions import ClientError
 
-from edgetrain.common.accounts import MAILBOX, TEMPORARY_PASSWORD_DAYS, new_password
-from edgetrain.common.invitation_mail import insert_page
+from edgetrain.aws.accounts import MAILBOX, TEMPORARY_PASSWORD_DAYS, new_password
+from edgetrain.aws.invitation_mail import insert_page
 from edgetrain.contracts.scopes import OPERATORS
 from edgetrain.errors import UsageError, UserExists
 from edgetrain.storage.failures import code_of

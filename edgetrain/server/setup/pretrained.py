@@ -3,8 +3,8 @@
 Each function can be repeated, and continues an interrupted call: the version's number is claimed for the detector's
 source, its files are written once, and the manifest, which makes it a version, comes last.
 
-A deployment's setup and `operating/setup/pretrained.py` call these functions. The *small detector* becomes version 1 of the
-task `objects` (`PRETRAINED_TASK`). Other detectors get the next free number. The setup's function receives each
+A deployment's setup and `operating/setup/pretrained.py` call these functions. The *small detector* becomes version 1 of
+the task `objects` (`PRETRAINED_TASK`). Other detectors get the next free number. The setup's function receives each
 detector as an *archive*, whose entries `to_entries` makes.
 
 `models` is ModelsBucket. A version's *manifest* lists its files, and its *lineage* is the part of it that records

@@ -1,9 +1,9 @@
 """Add the sample task's data and program to a deployment that does not use that task yet.
 
 The sample task is `digits`. A `Sample` holds the objects that an import of it has written into temporary folders
-(`edgetrain/operating/setup/sample.py`). Copying them gives a new deployment something to train at once, without importing or
-compiling there. `edgetrain setup` calls `add_sample`, and so does the custom resource `Setup`, which gets the sample as
-an archive.
+(`edgetrain/operating/setup/sample.py`). Copying them gives a new deployment something to train at once, without
+importing or compiling there. `edgetrain setup` calls `add_sample`, and so does the custom resource `Setup`, which gets
+the sample as an archive.
 
 The stores `data` and `models` are DataBucket and ModelsBucket. The *index* describes a data set. A task has two
 *pointers*, which name its current index and its current training program.

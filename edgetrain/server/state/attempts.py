@@ -11,7 +11,7 @@ from typing import Final, Self
 
 from pydantic import Field
 
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import Contract
 from edgetrain.contracts.schedules import Attempt, RecordedName
 from edgetrain.storage.rows import TableRows

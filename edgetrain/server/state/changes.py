@@ -12,7 +12,7 @@ from datetime import datetime
 from typing import Final, NamedTuple
 
 from edgetrain import limits
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import DeviceRow
 from edgetrain.contracts.changes import StoredChange
 from edgetrain.server.state.run_index import read_places

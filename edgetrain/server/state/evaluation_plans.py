@@ -19,7 +19,6 @@ own test examples.
 from dataclasses import replace
 
 from edgetrain import keys
-from edgetrain.common.decisions import move_thresholds
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import Manifest, ProgramPointer, TaskSpec
 from edgetrain.contracts.evaluations import OWN_TEST_SET
@@ -29,6 +28,7 @@ from edgetrain.errors import InvalidRunInput
 from edgetrain.inputs.declarations import find_encoding_settings
 from edgetrain.inputs.tables.matching import match_classes, match_inputs
 from edgetrain.models.evaluation.lacking_classes import describe_unanswered
+from edgetrain.models.scoring.decisions import move_thresholds
 from edgetrain.server.state.base_weights import plan_stored_carry
 from edgetrain.server.state.version_interfaces import read_version_spec
 from edgetrain.server.validation.evaluations import ON_FILES, EvaluationPlan

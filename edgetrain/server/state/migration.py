@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts.migration import DeploymentPart, MigrationRow
 from edgetrain.errors import TransientError
 from edgetrain.storage.rows import TableRows

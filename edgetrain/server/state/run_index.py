@@ -15,8 +15,8 @@ from collections.abc import Callable, Iterable
 from datetime import datetime
 from typing import Final, NamedTuple, Protocol
 
-from edgetrain.common import row_keys
-from edgetrain.common.row_keys import DYNAMO_RUN_INDEX as INDEX
+from edgetrain.aws import row_keys
+from edgetrain.aws.row_keys import DYNAMO_RUN_INDEX as INDEX
 from edgetrain.contracts import Contract, RunRow
 from edgetrain.errors import RunNotFound
 from edgetrain.server.state.run_numbers import (

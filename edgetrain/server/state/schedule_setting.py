@@ -4,8 +4,9 @@ A *schedule* retrains a task at intervals, and promotes the new version if it is
 `rounds` 0 it only measures a version. Each such time is an *attempt*, which the function RunSchedules starts with the
 schedule's stored run input. No user is present then, so mistakes should be found here.
 
-The Python API (`operating/schedules/setting.py`) and the HTTP API (`server/api/monitoring/set_schedule.py`) both call, in
-this order: `parse_terms`, `refuse_own_fields`, `split_consent`, `check_attempts`, `make_schedule` and `store_schedule`.
+The Python API (`operating/schedules/setting.py`) and the HTTP API (`server/api/monitoring/set_schedule.py`) both call,
+in this order: `parse_terms`, `refuse_own_fields`, `split_consent`, `check_attempts`, `make_schedule` and
+`store_schedule`.
 
 - A schedule's *terms* are its times and its budgets of dollars and epsilon. They are not the terms of a round.
 - A version's *interface* is the input that it takes and the answers that it gives. A version with another one only goes

@@ -21,7 +21,7 @@ from typing import Any, Final
 from pydantic import ValidationError
 
 from edgetrain import keys, limits
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import RunInput
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import Appointment, Attempt, ScheduleEntry, TaskSchedule, format_time

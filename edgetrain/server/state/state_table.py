@@ -2,7 +2,7 @@
 
 A *receipt* says that a client's update counts in a round, and a *refusal* why it does not. *Sealing* a round makes its
 set of receipts final, so that every later step sums the same updates. `StateTable` is the interface, and
-`DynamoStateTable` implements it with the keys of `edgetrain.common.row_keys`.
+`DynamoStateTable` implements it with the keys of `edgetrain.aws.row_keys`.
 """
 
 import time
@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable
 from itertools import islice
 from typing import TYPE_CHECKING, Protocol
 
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import PrivacyBudget, Receipt, Refusal, RunRow
 from edgetrain.errors import RunNotFound, UpdateLate
 from edgetrain.server.state.run_index import RunIndex, StoredRunIndex

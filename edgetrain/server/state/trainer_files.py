@@ -6,11 +6,11 @@ of the task. A `Delivery` is a source of such files: it takes a SHA-256, and ret
 """
 
 from edgetrain import keys
-from edgetrain.common.delivery import Delivery
 from edgetrain.common.pieces import verified
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.trainers import contents_of
 from edgetrain.errors import TaskChanged
+from edgetrain.models.delivery import Delivery
 from edgetrain.storage.base import ObjectStore, put_pieces
 
 

@@ -9,7 +9,7 @@ the masks from a sum in secure aggregation.
 
 from typing import Any, Protocol
 
-from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.aws.function_memory import FunctionMemory
 from edgetrain.contracts import (
     DataIndex,
     FileEntry,

@@ -16,7 +16,7 @@ from math import ceil
 from typing import Final, get_args
 
 from edgetrain import limits
-from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.aws.function_memory import FunctionMemory
 from edgetrain.contracts import ClientSettings, DataIndex, MaskedBytes, RunInput, TaskSpec
 from edgetrain.contracts.learners import LINEAR
 from edgetrain.contracts.tasks import FrozenCost

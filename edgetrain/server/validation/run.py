@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from edgetrain import keys, limits
-from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.aws.function_memory import FunctionMemory
 from edgetrain.contracts import (
     AT_SITES,
     ClientSettings,

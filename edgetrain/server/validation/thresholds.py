@@ -45,9 +45,9 @@ def resolve_run_thresholds(
     if context.is_simulated:
         raise InvalidRunInput("thresholds: expected none in a simulation's input: set them in the task")
     # Imported here, so that other runs start without NumPy.
-    from edgetrain.common.decisions import move_thresholds
-    from edgetrain.common.text.chosen_thresholds import choose_thresholds
     from edgetrain.inputs.tables.matching import match_classes
+    from edgetrain.models.scoring.chosen_thresholds import choose_thresholds
+    from edgetrain.models.scoring.decisions import move_thresholds
 
     # A version that is measured may have other classes than the task has today. The input names the version's.
     model_spec = _read_own_spec(context, base) if base is not None and wanted.is_evaluation else spec

@@ -15,12 +15,12 @@ simulation too.
 from typing import Final
 
 from edgetrain.common.text.figures import counted
-from edgetrain.common.text.metric_words import name_metric
 from edgetrain.contracts import DataIndex, RunInput, TaskSpec
 from edgetrain.contracts.learners import LAST_ROUND_WITHOUT_TREE, LearnerSettings, LearnerSpec, Linear
 from edgetrain.contracts.metrics import is_score
 from edgetrain.errors import InvalidRunInput
 from edgetrain.models.evaluation.score_notes import explain_one_sided, explain_score
+from edgetrain.models.scoring.metric_words import name_metric
 
 #: A smaller test set is not divided into halves.
 MIN_DIVIDED_EXAMPLES: Final = 20

@@ -18,7 +18,7 @@ from statistics import fmean
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.aws.function_memory import FunctionMemory
 from edgetrain.contracts import ClientSettings, DataIndex, RunInput, TaskSpec
 from edgetrain.contracts.tasks import FrozenCost
 from edgetrain.errors import InvalidRunInput

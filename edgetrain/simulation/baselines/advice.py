@@ -13,13 +13,13 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.common.text.metric_words import format_metric
 from edgetrain.contracts import RunRecord, TaskSpec
 from edgetrain.contracts.baselines import Advice, Baseline, Baselines
 from edgetrain.contracts.learners import NETWORK, Trees
 from edgetrain.contracts.personal_choice import find_personal_obstacle
 from edgetrain.datasets.tables.counterparts import find_label_column, is_generated, name_new_trees_task
 from edgetrain.importing.tasks.growth_advice import TaskData
+from edgetrain.models.scoring.metric_words import format_metric
 from edgetrain.server.validation.run_options import OPTIONS
 from edgetrain.tasks.base import Task
 

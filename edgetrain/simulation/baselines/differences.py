@@ -18,10 +18,10 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.intervals import UNSEEN, estimate_score
 from edgetrain.contracts import TaskSpec, metric_of
 from edgetrain.contracts.baselines import Baseline
 from edgetrain.models.runtime.metrics.tallies import Tally, assess_tally, examples_of, findings_at, metrics_of
+from edgetrain.models.scoring.intervals import UNSEEN, estimate_score
 
 #: The tallies of a baseline's model and of the run's, on one group of examples.
 Pair = tuple[Tally, Tally]

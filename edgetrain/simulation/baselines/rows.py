@@ -24,7 +24,6 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.source_folds import deal_sources, number_sources
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts import SOURCES, ClientData, metric_of
 from edgetrain.contracts.baselines import Baseline, Outcome, PersonalBaseline
@@ -43,6 +42,7 @@ from edgetrain.models.runtime.metrics.tallies import Tally, counted_metrics, met
 from edgetrain.models.runtime.own_data import after_round
 from edgetrain.models.runtime.programs import Program
 from edgetrain.models.runtime.stored_examples import Examples, join_examples, name_beside, select_rows
+from edgetrain.models.scoring.source_folds import deal_sources, number_sources
 from edgetrain.server.rounds.evaluate_model import adapt_norm_statistics
 from edgetrain.simulation.baselines.differences import (
     MIN_EXAMPLES,

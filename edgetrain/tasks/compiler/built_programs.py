@@ -23,11 +23,11 @@ from edgetrain import keys
 from edgetrain.common.application import artifacts
 from edgetrain.common.application.files import CHECKOUT
 from edgetrain.common.application.sources import read_files
-from edgetrain.common.delivery import NO_FILES, Delivery
 from edgetrain.common.text.python_sources import digest_of, read_sources
 from edgetrain.common.whole_files import create_folder, write_files
 from edgetrain.contracts import DataIndex, TaskSpec
 from edgetrain.errors import DataFileInvalid
+from edgetrain.models.delivery import NO_FILES, Delivery
 from edgetrain.models.inference.raw_inputs import add_column_names, mark_arrays
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.files.loading import SOURCE_SHA256

@@ -3,9 +3,9 @@
 Importing these takes two fifths of the time of importing Keras (ADR 98). A Keras that was imported without them may
 lack its adapters for the rest of the process, so that is safe only if no code of the user's follows.
 
-Edgetrain's *own* tasks are those that it writes from the user's data (`importing/tasks/proposals.py`), and the sample of a
-new deployment (`operating/setup/sample.py`). Both are loaded within `loading_own_task`. `model_file.py`, which loads a task's
-model, and `building.py`, which compiles it, call `import_keras`.
+Edgetrain's *own* tasks are those that it writes from the user's data (`importing/tasks/proposals.py`), and the sample
+of a new deployment (`operating/setup/sample.py`). Both are loaded within `loading_own_task`. `model_file.py`, which
+loads a task's model, and `building.py`, which compiles it, call `import_keras`.
 """
 
 import sys

@@ -3,7 +3,7 @@
 from datetime import UTC, datetime
 from functools import partial
 
-from edgetrain.common.telemetry import Measures
+from edgetrain.aws.telemetry import Measures
 from edgetrain.deployment.handlers.route_entry import serve_routes
 from edgetrain.deployment.handlers.stores import Stores
 from edgetrain.server.api.devices.add_device_feedback import add_device_feedback

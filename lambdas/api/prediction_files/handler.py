@@ -6,7 +6,7 @@ from typing import Any
 
 from aws_lambda_powertools.utilities.typing import LambdaContext
 
-from edgetrain.common.telemetry import Measures
+from edgetrain.aws.telemetry import Measures
 from edgetrain.deployment.handlers.lambda_runtime import Telemetry
 from edgetrain.deployment.handlers.route_entry import serve_routes
 from edgetrain.deployment.handlers.stores import Stores

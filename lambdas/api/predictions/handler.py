@@ -3,7 +3,7 @@
 from functools import partial
 
 from edgetrain import limits
-from edgetrain.common.telemetry import Measures
+from edgetrain.aws.telemetry import Measures
 from edgetrain.deployment.handlers.route_entry import serve_routes
 from edgetrain.deployment.handlers.stores import Stores
 from edgetrain.server.api.deadline import Deadline

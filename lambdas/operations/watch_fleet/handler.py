@@ -3,7 +3,7 @@
 from datetime import datetime
 from typing import Any
 
-from edgetrain.common.telemetry import Measures
+from edgetrain.aws.telemetry import Measures
 from edgetrain.deployment.handlers.stores import Stores
 from edgetrain.deployment.handlers.tick_entry import serve_tick
 from edgetrain.server.operations.expired_files import delete_expired_files

@@ -11,8 +11,8 @@ from typing import Any
 from urllib.parse import unquote
 
 from edgetrain import keys
+from edgetrain.aws.telemetry import Measures
 from edgetrain.cloud.federation import Federation
-from edgetrain.common.telemetry import Measures
 from edgetrain.deployment.handlers.route_entry import Route
 from edgetrain.server.api.deadline import Deadline
 from edgetrain.server.api.images.detect_objects import detect_objects

@@ -2,7 +2,7 @@
 
 from functools import partial
 
-from edgetrain.common.telemetry import Measures
+from edgetrain.aws.telemetry import Measures
 from edgetrain.deployment.handlers.lambda_runtime import Handler, Telemetry
 from edgetrain.deployment.handlers.route_entry import Route, make_answerer
 

@@ -1,7 +1,7 @@
 """Give a task a fresh start in a cloud that tests share."""
 
 from edgetrain import keys
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.storage.rows import TableRows
 from tests.helpers.cloud.session import Cloud
 

@@ -19,9 +19,9 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.asymmetric.utils import Prehashed
 
 from edgetrain import keys
+from edgetrain.aws.telemetry import Measures
 from edgetrain.common.http import Reply
 from edgetrain.common.p256 import new_key
-from edgetrain.common.telemetry import Measures
 from edgetrain.contracts import DetectorSpec, GoldenTest, Manifest, TaskSpec
 from edgetrain.deployment.handlers.route_entry import Route, serve_authoriser
 from edgetrain.errors import ApiUnavailable, SelfTestFailed

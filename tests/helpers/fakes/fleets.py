@@ -3,7 +3,7 @@
 import hashlib
 from datetime import UTC, datetime
 
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import Availability, CheckIn, DeviceReport, DeviceRow, ReportRow
 from edgetrain.server.operations.watch_fleet import watch_fleet
 from edgetrain.storage.rows import TableRows

@@ -3,7 +3,7 @@
 from typing import Any
 from uuid import uuid4
 
-from edgetrain.common.row_keys import DYNAMO_MIGRATION
+from edgetrain.aws.row_keys import DYNAMO_MIGRATION
 from edgetrain.contracts.migration import DeploymentPart, MigrationRow
 from edgetrain.migrations.deployment import running
 from edgetrain.migrations.deployment.catalogue import STEPS

@@ -10,7 +10,7 @@ from functools import cache, partial
 from typing import Any
 
 from edgetrain import keys
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import (
     ClosedRound,
     EvaluatedRound,

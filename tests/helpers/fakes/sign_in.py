@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from edgetrain.common.accounts import TEMPORARY_PASSWORD_DAYS
+from edgetrain.aws.accounts import TEMPORARY_PASSWORD_DAYS
+from edgetrain.aws.invitation_mail import SUBJECT, TEMPLATE
 from edgetrain.common.http import Reply
-from edgetrain.common.invitation_mail import SUBJECT, TEMPLATE
 from edgetrain.contracts.scopes import SCOPES
 from edgetrain.operating.users.sign_in import SignIn
 from localcloud.cognito import cognito_apis

@@ -5,7 +5,7 @@ from itertools import product
 import pytest
 
 from benchmarks.null.kinds import KINDS, Figure, Kind
-from edgetrain.common.intervals import Z
+from edgetrain.models.scoring.intervals import Z
 
 #: The cells that `make test` runs.
 ESSENTIAL = {("named-id", "python"), ("order", "python"), ("unnamed-frames", "python")}

@@ -12,9 +12,9 @@ from typing import Any
 
 import pytest
 
+from edgetrain.aws.setup_parts import Part
 from edgetrain.common.application.artifacts import DOCKERFILE
 from edgetrain.common.application.node import use_node
-from edgetrain.common.setup_parts import Part
 from edgetrain.deployment.naming import COCO_VARIABLE, SETUP_VARIABLE
 from edgetrain.deployment.packaging.archive import write_zip
 from edgetrain.deployment.packaging.layers import LayerArchives

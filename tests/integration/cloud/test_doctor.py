@@ -14,11 +14,11 @@ from contextlib import contextmanager
 import pytest
 
 from edgetrain import __version__, keys
+from edgetrain.aws import row_keys
+from edgetrain.aws.row_keys import DYNAMO_DOCTOR
 from edgetrain.cloud.logs import DESCRIPTION
 from edgetrain.cloud.ticks import invoke_tick
-from edgetrain.common import row_keys
 from edgetrain.common.reporter import SILENT
-from edgetrain.common.row_keys import DYNAMO_DOCTOR
 from edgetrain.doctor import examination, lease
 from edgetrain.doctor.checks import list_reading_routes
 from edgetrain.errors import TransientError

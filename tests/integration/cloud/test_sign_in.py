@@ -15,7 +15,7 @@ import requests
 from joserfc import jwt
 from joserfc.jwk import KeySet
 
-from edgetrain.common.accounts import ACCESS_TOKEN_MINUTES
+from edgetrain.aws.accounts import ACCESS_TOKEN_MINUTES
 from edgetrain.operating.users import accounts as users
 from edgetrain.operating.users.sign_in import SignIn, connect_sign_in
 from edgetrain.operating.users.tokens import fetch_token

@@ -9,8 +9,8 @@ from statistics import median
 
 import pytest
 
+from edgetrain.aws.architectures import this_architecture
 from edgetrain.cloud.federation import connect
-from edgetrain.common.architectures import this_architecture
 from edgetrain.deployment.naming import PREFIX_VARIABLE, prefix_of
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports.planning import durations

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import OpenRound, Receipt, TicketRow
 from edgetrain.errors import TransientError, UpdateLate
 from edgetrain.server.api.rounds.contributions import Rounds

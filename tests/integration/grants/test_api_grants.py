@@ -16,13 +16,13 @@ import pytest
 import requests
 
 from edgetrain import Deployment, __version__, keys, limits
+from edgetrain.aws import row_keys
 from edgetrain.clients.device.api import DeviceApi
 from edgetrain.clients.device.enrolling import enrol_key
 from edgetrain.clients.device.http import UrllibHttp
 from edgetrain.clients.device.queue import Sighting
 from edgetrain.cloud.publisher import connect_publisher
 from edgetrain.cloud.ticks import invoke_tick
-from edgetrain.common import row_keys
 from edgetrain.common.p256 import new_key
 from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import (

@@ -8,7 +8,7 @@ from typing import Final
 import pytest
 
 from edgetrain import keys
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import WAKE_PREFIX
 from tests.helpers.cloud.granted import NAME, Granted, comes_to_its_end
 from tests.helpers.cloud.roles import KNOWN, Statement, chosen, is_by_a_service, needed, short

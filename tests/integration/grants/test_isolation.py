@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from edgetrain import keys
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import Cohort
 from edgetrain.importing.client_tests import hold_out
 from edgetrain.storage.base import read_record

@@ -6,10 +6,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from edgetrain.aws import row_keys
 from edgetrain.cloud import federation as federations
 from edgetrain.cloud.changes import name_caller
 from edgetrain.cloud.session import Session
-from edgetrain.common import row_keys
 from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import DeviceRow
 from edgetrain.errors import TransientError

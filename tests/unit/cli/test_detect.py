@@ -11,8 +11,8 @@ import edgetrain.cloud.api_client
 import edgetrain.cloud.outputs
 import edgetrain.operating.users.tokens
 from edgetrain import keys
+from edgetrain.aws import cold_start
 from edgetrain.cloud.session import Session
-from edgetrain.common import cold_start
 from edgetrain.documents.models import DetectedDocument, DetectionsDocument
 from edgetrain.errors import ApiUnavailable, ServiceBusy
 from edgetrain.models.detection import drawing

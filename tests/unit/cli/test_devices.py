@@ -13,12 +13,12 @@ import pytest
 from PIL import Image
 
 from edgetrain import keys
+from edgetrain.aws import row_keys
 from edgetrain.cli import confirming, console
 from edgetrain.clients.device import starting
 from edgetrain.clients.device.keeping import KeepOptions
 from edgetrain.clients.device.queue import Queue, Sighting
 from edgetrain.clients.device.terms import terms_of_options
-from edgetrain.common import row_keys
 from edgetrain.common.cores import usable_cores
 from edgetrain.common.p256 import public_pem
 from edgetrain.contracts import Availability, CheckIn

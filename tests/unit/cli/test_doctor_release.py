@@ -8,10 +8,10 @@ from contextlib import closing
 import pytest
 
 from edgetrain import __version__
+from edgetrain.aws.row_keys import DYNAMO_MIGRATION
 from edgetrain.cli.doctor import machine, releases
 from edgetrain.cloud.outputs import require_format
 from edgetrain.cloud.releases.upgrades import finish_upgrade, plan_upgrade
-from edgetrain.common.row_keys import DYNAMO_MIGRATION
 from edgetrain.contracts.migration import MigrationRow
 from edgetrain.errors import DataInvalid, NotDeployed, UsageError
 from edgetrain.migrations.deployment.catalogue import FORMAT, STEPS

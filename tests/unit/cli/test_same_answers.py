@@ -9,7 +9,7 @@ import pytest
 
 import edgetrain
 from edgetrain import keys
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import Availability, CheckIn, DeviceReport, DeviceRow, ReportRow
 from edgetrain.contracts.listed.runs import BriefRun
 from edgetrain.runs.trainings import Trainings

@@ -195,7 +195,7 @@ def test_an_import_under_that_name_gets_a_note_while_detr_is_live(edgetrain_, sh
 def test_a_new_endpoint_may_start_more_slowly_than_a_promotion_waits(edgetrain_, shared, endpoint, monkeypatch):
     monkeypatch.setattr("edgetrain.server.state.central.promotions.MIN_TRIES", 1)
     monkeypatch.setattr("edgetrain.server.state.central.promotions.PATIENCE_SECONDS", 0)
-    monkeypatch.setattr("edgetrain.common.cold_start.sleep", lambda _: None)
+    monkeypatch.setattr("edgetrain.aws.cold_start.sleep", lambda _: None)
     endpoint.busy = 3
     assert "The endpoint is starting" in edgetrain_("setup", "--no-coco").stderr
     assert read_live(shared, "objects") == 1

@@ -15,8 +15,8 @@ import pytest
 from botocore.exceptions import ClientError
 
 from edgetrain import keys
-from edgetrain.common.invitation_mail import insert_page
-from edgetrain.common.setup_parts import OPERATOR_TYPE, SETUP_TYPE
+from edgetrain.aws.invitation_mail import insert_page
+from edgetrain.aws.setup_parts import OPERATOR_TYPE, SETUP_TYPE
 from edgetrain.deployment.handlers.attempts import MAX_ATTEMPTS, ROLE_DELAY_SECONDS, Attempts
 from edgetrain.deployment.handlers.setup_entry import answer_event
 from edgetrain.errors import ServiceBusy, TransientError

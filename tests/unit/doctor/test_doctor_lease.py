@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from edgetrain.common.row_keys import DYNAMO_DOCTOR
+from edgetrain.aws.row_keys import DYNAMO_DOCTOR
 from edgetrain.doctor import lease
 from edgetrain.storage.rows import TableRows
 from localcloud.tests.helpers.waiting import eventually

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from edgetrain import limits
-from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.aws.function_memory import FunctionMemory
 from edgetrain.contracts import StrategySettings, TensorSpec
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated import next_model, orthogonal, weights

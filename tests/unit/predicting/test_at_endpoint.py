@@ -130,7 +130,7 @@ def test_only_the_request_that_meets_a_starting_endpoint_is_repeated(
     answer = pumps.endpoints.predict
     monkeypatch.setattr(limits, "PREDICTION_ROWS", 1)
     monkeypatch.setattr(pumps.endpoints, "predict", predict)
-    monkeypatch.setattr("edgetrain.common.cold_start.sleep", lambda _: None)
+    monkeypatch.setattr("edgetrain.aws.cold_start.sleep", lambda _: None)
     notes: list[str] = []
     assert len(predict_at_endpoint(pumps.versions, pumps.endpoints, "pumps", ROWS, say=notes.append)) == 2
     assert (len(pumps.endpoints.asked), len(notes)) == (2, 1)

@@ -26,7 +26,7 @@ EXTRAS = {
     "edgetrain.models.detection": {"tasks"},
     "edgetrain.federated": {"privacy"},
     "edgetrain.deployment.handlers": {"local"},
-    "edgetrain.common.model_writer": {"tasks"},
+    "edgetrain.federated.model_writer": {"tasks"},
     "edgetrain.inputs.tables.arrow_cells": {"tasks"},
     "edgetrain.inputs.tables.arrow_text": {"tasks"},
     "edgetrain.inputs.tables.parquet": {"tasks"},

@@ -5,7 +5,6 @@ import pandas as pd
 import pytest
 
 from edgetrain import keys
-from edgetrain.common.intervals import SKEW
 from edgetrain.common.reporter import SILENT
 from edgetrain.common.text.durations import MONTH
 from edgetrain.contracts import InputSpec, Lineage, Manifest, TensorSpec
@@ -21,6 +20,7 @@ from edgetrain.models.evaluation.verdicts import verdict_of
 from edgetrain.models.runtime.metrics.assessing import assess_answers
 from edgetrain.models.runtime.metrics.naive_answers import name_naive_forecasts
 from edgetrain.models.runtime.metrics.tallies import assess_tally, metrics_of, tally_of, tally_size
+from edgetrain.models.scoring.intervals import SKEW
 from edgetrain.server.reports.verdict import how_good
 from edgetrain.storage.base import write_record
 from tests.helpers import linear

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from edgetrain.aws.architectures import Architecture
 from edgetrain.common.application import artifacts
-from edgetrain.common.architectures import Architecture
 from edgetrain.deployment import uv
 from edgetrain.deployment.packaging import engine, layers, wheels
 from edgetrain.deployment.packaging.archive import digest, unpacked_bytes, write_zip

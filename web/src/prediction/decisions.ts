@@ -1,4 +1,4 @@
-/** Decides a classifier's class from its probabilities and thresholds (as in `edgetrain/common/decisions.py`). */
+/** Decides a classifier's class from its probabilities and thresholds (as in `edgetrain/models/scoring/decisions.py`). */
 
 import { type Fields, fields, list, number } from "../checks";
 

@@ -25,9 +25,9 @@ from aws_cdk import aws_stepfunctions as sfn
 from constructs import Construct
 
 from edgetrain import limits
+from edgetrain.aws.grants import Objects
 from edgetrain.clients.site.policy_file import policy_of, read_policy
 from edgetrain.common.application.places import application_dir
-from edgetrain.common.grants import Objects
 from edgetrain.contracts import WAKE_PREFIX, SitePolicy
 from edgetrain.deployment.constructs.access import acknowledge_objects, build_bucket_statements
 from edgetrain.deployment.constructs.layers import Layers

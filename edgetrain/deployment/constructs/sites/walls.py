@@ -19,8 +19,8 @@ from aws_cdk import aws_s3 as s3
 from constructs import Construct
 
 from edgetrain import keys, limits
+from edgetrain.aws.grants import Objects
 from edgetrain.clients.shared import layout
-from edgetrain.common.grants import Objects
 from edgetrain.contracts import SitePolicy
 from edgetrain.deployment.constructs.nag import acknowledge
 from edgetrain.deployment.constructs.network import Network

@@ -1,7 +1,7 @@
 """Two-sided p-values and 95 % intervals, by Student's t with `freedom` degrees, or with 0 by the normal distribution.
 
 People compare these with statistical packages, so they have about nine correct digits, also far in the tail. The
-quantile in `common/intervals.py` has only three.
+quantile in `models/scoring/intervals.py` has only three.
 """
 
 from itertools import count

@@ -24,11 +24,11 @@ import numpy as np
 from ai_edge_litert import schema_py_generated as schema
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.model_writer import ModelWriter, Operator, Tensor
 from edgetrain.federated.learners.trees.features import Feature
 from edgetrain.federated.learners.trees.forest import MAX_FLOAT, Forest
 from edgetrain.federated.learners.trees.linear_part import CONSTANT, GAP, NUMBER, LinearPart
 from edgetrain.federated.learners.trees.objective import MAX_EXPONENT, Objective
+from edgetrain.federated.model_writer import ModelWriter, Operator, Tensor
 
 
 class _Graph(ModelWriter):

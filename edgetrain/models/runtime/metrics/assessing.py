@@ -17,8 +17,6 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.client_results import average_by_client, rank_clients
-from edgetrain.common.intervals import compute_wilson_interval, count_effective, estimate_share
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import METRICS, SAMPLE_WEIGHT, SHORT_METRICS, SOURCES, Kind, TaskSpec
 from edgetrain.contracts.assessment import AnswerResults, Assessment, ClientResult
@@ -51,6 +49,8 @@ from edgetrain.models.runtime.stored_examples import (
     is_weightless,
     weigh_answers,
 )
+from edgetrain.models.scoring.client_results import average_by_client, rank_clients
+from edgetrain.models.scoring.intervals import compute_wilson_interval, count_effective, estimate_share
 
 WORST_EXAMPLES: Final = 12
 

@@ -12,7 +12,6 @@ from typing import NamedTuple
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.intervals import combine_intervals, estimate_share
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.heads import Head
@@ -31,6 +30,7 @@ from edgetrain.models.runtime.metrics.tally_parts import (
     read_pairs,
 )
 from edgetrain.models.runtime.metrics.trades import BinnedScores, estimate_trades
+from edgetrain.models.scoring.intervals import combine_intervals, estimate_share
 
 
 class Totals(NamedTuple):

@@ -10,8 +10,8 @@ from collections.abc import Sequence
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.intervals import Interval, Spread, count_effective
 from edgetrain.models.runtime.metrics.class_metrics import Answers
+from edgetrain.models.scoring.intervals import Interval, Spread, count_effective
 
 
 def estimate_from_answers(auc: float, answers: Answers, sources: Array, weights: Array | None) -> Interval | None:

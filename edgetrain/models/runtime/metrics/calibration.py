@@ -12,9 +12,9 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
-from edgetrain.common.intervals import count_effective, count_independent, sum_sources
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.probabilities import Miscalibration
+from edgetrain.models.scoring.intervals import count_effective, count_independent, sum_sources
 
 #: The highest probability that a calibrated model gets a false alarm. It applies once to the tests of all classes
 #: together, and once to the test for overconfidence.

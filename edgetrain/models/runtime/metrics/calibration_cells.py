@@ -13,11 +13,11 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array, Float64
-from edgetrain.common.intervals import Interval, Z
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.private_results import Calibration, ProbabilityGroup
 from edgetrain.models.runtime.metrics.calibration import FALSE_ALARM_RATE, MIN_CLASS_FACTOR
 from edgetrain.models.runtime.metrics.score_cells import MIN_VISIBLE
+from edgetrain.models.scoring.intervals import Interval, Z
 
 #: The edges of the groups. More groups would have fewer examples each, and the same noise.
 EDGES: Final = np.array([0, 0.05, 0.2, 0.5, 0.8, 0.95, 1])

@@ -23,9 +23,9 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Float64
-from edgetrain.common.decisions import decide_classes
 from edgetrain.contracts.metrics import TOP
 from edgetrain.models.runtime.metrics.number_metrics import Weights, average_rows
+from edgetrain.models.scoring.decisions import decide_classes
 
 Flags = npt.NDArray[np.bool_]
 #: Whole numbers, or sums of weights.

@@ -11,11 +11,11 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.intervals import combine_intervals, compute_wilson_interval, count_sources
 from edgetrain.contracts import Kind, TaskSpec
 from edgetrain.contracts.assessment import MAX_CONFUSED_CLASSES, Assessment, ClassCounts, ClassWeights, WorstExample
 from edgetrain.models.runtime.metrics.answer_rows import AnswerRows, name_columns
 from edgetrain.models.runtime.metrics.task_metrics import answers_of
+from edgetrain.models.scoring.intervals import combine_intervals, compute_wilson_interval, count_sources
 
 #: With test examples of fewer sources, chance can explain that a class is never given.
 MIN_MISSED_SOURCES: Final = 3

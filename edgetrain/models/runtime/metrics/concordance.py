@@ -14,10 +14,10 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from edgetrain.common.array_types import Array, Float64
-from edgetrain.common.intervals import Interval, SourceSums, Z, compute_margin, compute_wilson_interval
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import CONCORDANCE
 from edgetrain.federated.learners.regression.likelihoods import differentiate
+from edgetrain.models.scoring.intervals import Interval, SourceSums, Z, compute_margin, compute_wilson_interval
 
 #: The concordance of any constant answer.
 CHANCE: Final = 0.5

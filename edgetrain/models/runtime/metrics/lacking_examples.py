@@ -11,11 +11,11 @@ and the scores of a constant answer (`baseline`).
 from collections.abc import Mapping
 from typing import Final
 
-from edgetrain.common.intervals import compute_wilson_interval, estimate_share
 from edgetrain.contracts import SHORT_METRICS, TaskSpec
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import ACCURACIES
 from edgetrain.contracts.omissions import Omissions
+from edgetrain.models.scoring.intervals import compute_wilson_interval, estimate_share
 
 #: The metrics that are a share of a classifier's examples.
 SHARES_OF_EXAMPLES: Final = ACCURACIES | {

@@ -11,7 +11,6 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.intervals import Interval, Z
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.assessment import (
     MAX_TIMELINE_ANSWERS,
@@ -26,6 +25,7 @@ from edgetrain.contracts.metrics import MAE, RMSE
 from edgetrain.inputs.declarations import find_encoding_settings
 from edgetrain.models.runtime.metrics.answer_rows import AnswerRows, name_columns
 from edgetrain.models.runtime.metrics.number_metrics import average_rows, compute_covariance
+from edgetrain.models.scoring.intervals import Interval, Z
 
 MAX_PLOTTED_NUMBERS: Final = 3
 MAX_PLOTTED_ANSWERS: Final = 400

@@ -12,10 +12,10 @@ from collections.abc import Sequence
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.decisions import decide_classes
 from edgetrain.contracts import Kind
 from edgetrain.limits import NEVER_LOGIT
 from edgetrain.models.runtime.metrics.task_metrics import complete_logits, is_single_logit
+from edgetrain.models.scoring.decisions import decide_classes
 
 
 def move_answers(kind: Kind, answers: Array, places: Sequence[int], width: int) -> Array:

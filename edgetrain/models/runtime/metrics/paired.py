@@ -12,11 +12,11 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.intervals import estimate_difference
 from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec, metric_of
 from edgetrain.contracts.metrics import choose_shared_score
 from edgetrain.models.runtime.metrics.evaluation import Measure, scores_of
 from edgetrain.models.runtime.stored_examples import Beside
+from edgetrain.models.scoring.intervals import estimate_difference
 
 #: The sources are left out in at most so many groups, for each of which both scores are computed again.
 MAX_GROUPS: Final = 40

@@ -12,10 +12,10 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array, Float64
-from edgetrain.common.decisions import decide_classes
 from edgetrain.contracts import SHORT_METRICS, TaskSpec
 from edgetrain.contracts.metrics import MAE, RMSE
 from edgetrain.federated.privacy.noisy_scores import OF_ERRORS, OF_RANKS, find_noisy_score
+from edgetrain.models.scoring.decisions import decide_classes
 
 #: A count is visible if it is at least this many standard deviations of its noise.
 MIN_VISIBLE: Final = 3.0

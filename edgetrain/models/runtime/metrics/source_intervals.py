@@ -10,7 +10,12 @@ from typing import NamedTuple
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.intervals import (
+from edgetrain.contracts import SHORT_METRICS, TaskSpec
+from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.metrics import MAE, RMSE
+from edgetrain.models.runtime.metrics.answer_rows import AnswerRows
+from edgetrain.models.runtime.metrics.task_metrics import answers_of
+from edgetrain.models.scoring.intervals import (
     Interval,
     Scale,
     Spread,
@@ -22,11 +27,6 @@ from edgetrain.common.intervals import (
     spread_of_mean,
     sum_sources,
 )
-from edgetrain.contracts import SHORT_METRICS, TaskSpec
-from edgetrain.contracts.assessment import Assessment
-from edgetrain.contracts.metrics import MAE, RMSE
-from edgetrain.models.runtime.metrics.answer_rows import AnswerRows
-from edgetrain.models.runtime.metrics.task_metrics import answers_of
 
 
 class RowScore(NamedTuple):

@@ -21,7 +21,12 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from edgetrain.common.array_types import Array, Int64
-from edgetrain.common.intervals import (
+from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, TaskSpec
+from edgetrain.federated.sums.wide_sums import WIDTH, decode_digits, encode_digits
+from edgetrain.models.runtime.metrics.source_intervals import count_worth
+from edgetrain.models.runtime.metrics.tally_parts import Sample
+from edgetrain.models.runtime.stored_examples import Beside, repeat_for_answers
+from edgetrain.models.scoring.intervals import (
     Interval,
     Scale,
     SourceSums,
@@ -31,11 +36,6 @@ from edgetrain.common.intervals import (
     spread_of_mean,
     sum_sources,
 )
-from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, TaskSpec
-from edgetrain.federated.sums.wide_sums import WIDTH, decode_digits, encode_digits
-from edgetrain.models.runtime.metrics.source_intervals import count_worth
-from edgetrain.models.runtime.metrics.tally_parts import Sample
-from edgetrain.models.runtime.stored_examples import Beside, repeat_for_answers
 
 #: The sums of `_sum_mean`: a `SourceSums` over sources, one over examples, and both dispersions if unscored.
 MEAN_SUMS: Final = 2 * len(SourceSums._fields) + 2

@@ -14,7 +14,6 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
-from edgetrain.common.intervals import Interval
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import MSE
@@ -33,6 +32,7 @@ from edgetrain.models.runtime.metrics.tally_layout import Layout, lay_out
 from edgetrain.models.runtime.metrics.tally_parts import Part, Sample
 from edgetrain.models.runtime.metrics.weighted_tallies import PAIR, lay_out_weighted
 from edgetrain.models.runtime.programs import Program
+from edgetrain.models.scoring.intervals import Interval
 
 #: A header counts the sites that hide the group, those that show it, and those at which all its rows have one code.
 #: The sums of these codes and of their squares follow, which show whether it is the same code everywhere.

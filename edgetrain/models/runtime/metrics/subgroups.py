@@ -12,7 +12,6 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.intervals import Interval, Scale, estimate_score
 from edgetrain.contracts import SAMPLE_WEIGHT, SHORT_METRICS, TaskSpec, metric_of
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import ACCURACIES
@@ -28,6 +27,7 @@ from edgetrain.models.runtime.metrics.tallies import metrics_on
 from edgetrain.models.runtime.metrics.task_metrics import answers_of, numbers_of
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 from edgetrain.models.runtime.stored_examples import BESIDE, Beside, repeat_for_answers
+from edgetrain.models.scoring.intervals import Interval, Scale, estimate_score
 
 #: The name of the row for all examples.
 OVERALL: Final = "(all)"

@@ -48,8 +48,6 @@ import numpy.typing as npt
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
-from edgetrain.common.client_results import rank_evaluations
-from edgetrain.common.intervals import estimate_share
 from edgetrain.contracts import SAMPLE_WEIGHT, SHORT_METRICS, SOURCES, ClientEvaluation, TaskSpec, trainers
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import CONCORDANCE, CONSTANT_AP50, MAE, MSE, RMSE, metric_of
@@ -87,6 +85,8 @@ from edgetrain.models.runtime.metrics.tally_parts import (
 from edgetrain.models.runtime.metrics.weighted_tallies import WeightedLayout, lay_out_weighted
 from edgetrain.models.runtime.own_data import Inputs, as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
+from edgetrain.models.scoring.client_results import rank_evaluations
+from edgetrain.models.scoring.intervals import estimate_share
 
 Tally = npt.NDArray[np.int64]
 #: A tally or a sum of tallies that counts more examples than this is taken to be false.

@@ -20,11 +20,11 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
-from edgetrain.common.decisions import decide_classes
-from edgetrain.common.text.chosen_thresholds import replace_thresholds
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.probabilities import RARE, Trade, TradeRow, normalize_thresholds
 from edgetrain.federated.small_groups import select_cuts
+from edgetrain.models.scoring.chosen_thresholds import replace_thresholds
+from edgetrain.models.scoring.decisions import decide_classes
 
 _LOW: Final = (0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.3)
 #: The thresholds that a table may show: round numbers, symmetric around 0.5. They have nothing to do with a run's

@@ -25,12 +25,12 @@ from types import CodeType, ModuleType
 from typing import Any, Final, Self, cast
 
 from edgetrain.common.archives import pack, read_members
-from edgetrain.common.delivery import NO_FILES, Delivery
 from edgetrain.common.module_finders import TaskFinder
 from edgetrain.common.pieces import pieces_of, verified
 from edgetrain.common.text.python_sources import digest_of, entry_of, files_of
 from edgetrain.contracts.trainers import TrainerFile, TrainerSpec, is_inside
 from edgetrain.errors import ProgramInvalid, TaskInvalid
+from edgetrain.models.delivery import NO_FILES, Delivery
 from edgetrain.models.runtime.trainers.named_files import named_files
 from edgetrain.models.runtime.trainers.own_folder import OwnFolder
 

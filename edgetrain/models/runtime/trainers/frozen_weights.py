@@ -18,10 +18,10 @@ import numpy as np
 import safetensors.numpy
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.delivery import Delivery
 from edgetrain.common.pieces import verified
 from edgetrain.contracts.trainers import FrozenPart, TrainerFile, TrainerSpec
 from edgetrain.errors import ProgramInvalid
+from edgetrain.models.delivery import Delivery
 from edgetrain.models.runtime.trainers.arrays import array_of, by_name
 from edgetrain.models.runtime.trainers.calls import Misused
 

@@ -29,12 +29,12 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain.common.array_types import Array, Float32
-from edgetrain.common.delivery import NO_FILES, Delivery
 from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TaskSpec
 from edgetrain.contracts.trainers import DP_SGD, EXAMPLES, TrainerSpec
 from edgetrain.contracts.tunable import TRAIN_METRICS, convert_values
 from edgetrain.errors import DataFileInvalid, DataInvalid, EdgetrainError, ProgramInvalid, TaskInvalid, TrainingFailed
 from edgetrain.federated.privacy.example_settings import find_dp_sgd_obstacle
+from edgetrain.models.delivery import NO_FILES, Delivery
 from edgetrain.models.runtime.optimizers import Optimizer
 from edgetrain.models.runtime.own_data import Inputs, OwnData, Reader, Reading, as_array
 from edgetrain.models.runtime.programs import Program, load_built

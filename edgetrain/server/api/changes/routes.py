@@ -7,8 +7,8 @@ table. The declaration gives the route its OpenAPI description, its grants and i
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.common import row_keys
-from edgetrain.common.grants import Access, Rows
+from edgetrain.aws import row_keys
+from edgetrain.aws.grants import Access, Rows
 from edgetrain.contracts.changes import ChangesDocument
 from edgetrain.server.api import queries
 from edgetrain.server.api.fleet.routes import FOR_OPERATORS, OPERATORS

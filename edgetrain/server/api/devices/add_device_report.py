@@ -12,7 +12,7 @@ from collections.abc import Callable
 from datetime import datetime
 
 from edgetrain import limits
-from edgetrain.common.telemetry import Measures
+from edgetrain.aws.telemetry import Measures
 from edgetrain.contracts import DeviceReport, ReportRow, Rollout, VersionFailure
 from edgetrain.contracts.drift import ReceivedCounts
 from edgetrain.errors import RequestRefused

@@ -18,7 +18,7 @@ import hmac
 from functools import partial
 
 from edgetrain import limits
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import OpenRound, Refusal, SiteAnswer, SiteJob, TicketRow, UpdateOffer, UpdateReply, Upload
 from edgetrain.errors import RequestRefused
 from edgetrain.server.api.callers import changing, check_not_suspended, site_of

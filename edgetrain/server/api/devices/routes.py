@@ -15,10 +15,10 @@ from dataclasses import replace
 from typing import Any, Final
 
 from edgetrain import contracts, limits
-from edgetrain.common import key_patterns as patterns
-from edgetrain.common import row_keys
-from edgetrain.common.grants import Access, Objects, Rows
-from edgetrain.common.shared_grants import READS_TASK_DEVICES
+from edgetrain.aws import key_patterns as patterns
+from edgetrain.aws import row_keys
+from edgetrain.aws.grants import Access, Objects, Rows
+from edgetrain.aws.shared_grants import READS_TASK_DEVICES
 from edgetrain.contracts.sites.declarations import Spending
 from edgetrain.migrations.protocol.features import FEATURES_HEADER, HEADERS, INPUTS_HEADER
 from edgetrain.server.api import messages, queries

@@ -7,7 +7,7 @@ cached. `check_operator(request, "fleet")` also admits a script that has the sco
 
 from typing import Any
 
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import DeviceRow
 from edgetrain.errors import RequestRefused
 from edgetrain.server.api.callers import check_operator

@@ -10,10 +10,10 @@ DynamoDB's actions on some partitions of the state table, and `Objects` allows a
 from typing import Any, Final
 
 from edgetrain import contracts, limits
-from edgetrain.common import key_patterns as patterns
-from edgetrain.common import row_keys
-from edgetrain.common.grants import Access, Objects, Rows
-from edgetrain.common.shared_grants import READS_TASK_DEVICES
+from edgetrain.aws import key_patterns as patterns
+from edgetrain.aws import row_keys
+from edgetrain.aws.grants import Access, Objects, Rows
+from edgetrain.aws.shared_grants import READS_TASK_DEVICES
 from edgetrain.contracts.devices import EnrolmentDocument
 from edgetrain.contracts.listed.devices import DeviceEntry
 from edgetrain.server.api import queries

@@ -8,7 +8,7 @@ import uuid
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.common.telemetry import Measures
+from edgetrain.aws.telemetry import Measures
 from edgetrain.inputs.images.decoding import JPEG, PNG, media_type, shrink
 from edgetrain.server.api.http import MODEL_VERSION, NO_STORE, Request, Response, read_query
 from edgetrain.server.api.images.sent_images import metadata_name, sent_image

@@ -18,9 +18,9 @@ from typing import Annotated, Final
 from pydantic import Field
 
 from edgetrain import limits
-from edgetrain.common import key_patterns as patterns
-from edgetrain.common import row_keys
-from edgetrain.common.grants import Access, Objects, Rows
+from edgetrain.aws import key_patterns as patterns
+from edgetrain.aws import row_keys
+from edgetrain.aws.grants import Access, Objects, Rows
 from edgetrain.server.api import messages, queries, samples
 from edgetrain.server.api.routes.base import (
     CHANGES_NOTHING,

@@ -14,10 +14,10 @@ runs.
 from typing import Final
 
 from edgetrain import contracts, limits
-from edgetrain.common import key_patterns as patterns
-from edgetrain.common import row_keys
-from edgetrain.common.grants import Access, Objects, Rows
-from edgetrain.common.shared_grants import READS_SHARING, READS_TASK_DEVICES
+from edgetrain.aws import key_patterns as patterns
+from edgetrain.aws import row_keys
+from edgetrain.aws.grants import Access, Objects, Rows
+from edgetrain.aws.shared_grants import READS_SHARING, READS_TASK_DEVICES
 from edgetrain.contracts.devices import RolloutDocument
 from edgetrain.server.api import messages, queries
 from edgetrain.server.api.models import messages as release_messages

@@ -10,10 +10,10 @@ Lambda function that serves it, and its grants. `records` names the fields of a 
 from typing import Any, Final
 
 from edgetrain import limits
-from edgetrain.common import key_patterns as patterns
-from edgetrain.common import row_keys
-from edgetrain.common.grants import Access, Objects, Rows
-from edgetrain.common.shared_grants import READS_SCHEDULES
+from edgetrain.aws import key_patterns as patterns
+from edgetrain.aws import row_keys
+from edgetrain.aws.grants import Access, Objects, Rows
+from edgetrain.aws.shared_grants import READS_SCHEDULES
 from edgetrain.contracts.drift import Monitoring
 from edgetrain.contracts.schedules import ScheduleEntry
 from edgetrain.server.api.fleet.routes import declare_fleet_route

@@ -12,8 +12,8 @@ is one that is cut from a log or a sound.
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.common import key_patterns
-from edgetrain.common.grants import Access, Objects
+from edgetrain.aws import key_patterns
+from edgetrain.aws.grants import Access, Objects
 from edgetrain.contracts.prediction_files import FileAnswers
 from edgetrain.contracts.predictions import PredictionsReply
 from edgetrain.contracts.scopes import PERSON

@@ -21,9 +21,9 @@ With `answers_rounds`, a function may send heartbeats and results to the executi
 from typing import Final
 
 from edgetrain import contracts, limits
-from edgetrain.common import key_patterns as patterns
-from edgetrain.common import row_keys
-from edgetrain.common.grants import Access, Objects, Rows
+from edgetrain.aws import key_patterns as patterns
+from edgetrain.aws import row_keys
+from edgetrain.aws.grants import Access, Objects, Rows
 from edgetrain.server.api import queries
 from edgetrain.server.api.rounds import messages
 from edgetrain.server.api.routes.base import (

@@ -10,9 +10,9 @@ from dataclasses import dataclass, field
 from typing import Any, Final, Literal
 
 from edgetrain import limits
-from edgetrain.common import key_patterns, row_keys
-from edgetrain.common.grants import Access, ExecutionAction, Objects, Rows
-from edgetrain.common.layer_names import Extra
+from edgetrain.aws import key_patterns, row_keys
+from edgetrain.aws.grants import Access, ExecutionAction, Objects, Rows
+from edgetrain.aws.layer_names import Extra
 from edgetrain.contracts import Contract
 from edgetrain.server.api.refusals import UPDATES, code_of_update
 

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Final, get_args
 
-from edgetrain.common.grants import Access, merge_access, unite
+from edgetrain.aws.grants import Access, merge_access, unite
 from edgetrain.server.api.http import CHANGES_TABLE
 from edgetrain.server.api.routes import ROUTES
 from edgetrain.server.api.routes.base import KEEPS_ANSWERS, RECORDS_CHANGES, ApiRoute, FunctionName, Needs

@@ -13,10 +13,10 @@ give it the buckets, the table and the state machine (`MACHINE`).
 from typing import Any, Final
 
 from edgetrain import contracts, limits
-from edgetrain.common import key_patterns as patterns
-from edgetrain.common import row_keys
-from edgetrain.common.grants import Access, Objects, Rows
-from edgetrain.common.shared_grants import CHANGES_SCHEDULES, READS_TASK_DEVICES
+from edgetrain.aws import key_patterns as patterns
+from edgetrain.aws import row_keys
+from edgetrain.aws.grants import Access, Objects, Rows
+from edgetrain.aws.shared_grants import CHANGES_SCHEDULES, READS_TASK_DEVICES
 from edgetrain.server.api import queries, samples
 from edgetrain.server.api.routes.base import (
     CHANGES_NOTHING,

@@ -3,10 +3,10 @@
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.common import key_patterns as patterns
-from edgetrain.common import row_keys
-from edgetrain.common.grants import Access, Objects, Rows
-from edgetrain.common.shared_grants import READS_FLEET_SUMMARY, READS_SCHEDULES
+from edgetrain.aws import key_patterns as patterns
+from edgetrain.aws import row_keys
+from edgetrain.aws.grants import Access, Objects, Rows
+from edgetrain.aws.shared_grants import READS_FLEET_SUMMARY, READS_SCHEDULES
 from edgetrain.server.api.queries import StateQuery
 from edgetrain.server.api.routes.base import DATA, MACHINE, MODELS, RUNS, STATE_TABLE, STORED, ApiRoute, Needs, Reply
 from edgetrain.server.api.runs.routes import LISTS_RUNS

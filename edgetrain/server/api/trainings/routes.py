@@ -7,8 +7,8 @@ from it (`routes/base.py`). `list_trainings.py` answers the requests.
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.common.grants import Access, Objects
-from edgetrain.common.key_patterns import TRAINING_FILES, TRAINING_RECORDS
+from edgetrain.aws.grants import Access, Objects
+from edgetrain.aws.key_patterns import TRAINING_FILES, TRAINING_RECORDS
 from edgetrain.server.api import queries
 from edgetrain.server.api.routes.base import RUNS, STORED, ApiRoute, Needs, Reply
 from edgetrain.server.api.runs.routes import WATCHERS

@@ -21,10 +21,10 @@ from collections.abc import Sequence
 from edgetrain import keys
 from edgetrain.common.text.figures import counted, format_decimal
 from edgetrain.common.text.names import listed
-from edgetrain.common.text.turnout import describe_missing
 from edgetrain.contracts import EvaluatedRound, Manifest, ReportedRound, RunInput
 from edgetrain.contracts.metrics import main_metric
 from edgetrain.contracts.schedules import Attempt, TaskSchedule
+from edgetrain.federated.fleet.turnout import describe_missing
 from edgetrain.models.inference.versions import explain_unusable
 from edgetrain.server.comparison.decision import Decision, add_promotion_command
 from edgetrain.server.comparison.judging import judge_pair, read_pair_record

@@ -23,7 +23,6 @@ from itertools import islice
 from edgetrain import keys, limits
 from edgetrain.common.at_once import map_at_once
 from edgetrain.common.text.figures import counted
-from edgetrain.common.text.turnout import describe_missing
 from edgetrain.contracts import (
     Cohort,
     InviteDevicesRequest,
@@ -42,6 +41,7 @@ from edgetrain.errors import QuorumNotReached
 from edgetrain.federated import invitations
 from edgetrain.federated.fleet.pace import Census, Group
 from edgetrain.federated.fleet.sleep import compute_waking_seconds
+from edgetrain.federated.fleet.turnout import describe_missing
 from edgetrain.federated.protocol.features import THRESHOLDS
 from edgetrain.server.rounds.participants.absences import count_enough, mark_absent
 from edgetrain.server.rounds.participants.base import (

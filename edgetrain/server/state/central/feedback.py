@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from edgetrain import keys
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import Decision, Feedback, FeedbackStatus, ObjectRow
 from edgetrain.errors import FeedbackNotFound, FeedbackReviewed, ObjectNotFound
 from edgetrain.storage.base import ObjectStore, read_verified

@@ -13,8 +13,8 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain import keys, limits
+from edgetrain.aws.cold_start import ColdStart
 from edgetrain.common.array_types import Array
-from edgetrain.common.cold_start import ColdStart
 from edgetrain.contracts import DetectorSpec, TaskSpec
 from edgetrain.contracts.drift import Reference
 from edgetrain.errors import InputInvalid, ModelNotFound, RequestRefused, ServiceBusy

@@ -14,7 +14,7 @@ from collections.abc import Callable
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import Contract, DeviceRow, EnrolmentRow, Identifier
 from edgetrain.errors import CodeRefused, NameTaken
 from edgetrain.server.state.change_entries import is_recording, note, read_noted

@@ -10,7 +10,7 @@ device keeps its own. An index row may be out of date, so readers always check i
 `TableRows.page` returns some rows, and the sort key to pass as `after` for the next page, or None after the last.
 """
 
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import Contract, DeviceRow, Identifier
 from edgetrain.storage.rows import TableRows
 

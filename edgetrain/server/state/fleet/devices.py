@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable
 from functools import partial
 
 from edgetrain import limits
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import CheckIn, Contract, DeviceRow, ReportRow, Rollout, VersionFailure
 from edgetrain.contracts.devices import DeviceState
 from edgetrain.contracts.seen import SeenDevice

@@ -28,7 +28,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import DeviceRow, ReportRow
 from edgetrain.contracts.drift import (
     ENDPOINT,

@@ -8,7 +8,7 @@ An `Appointment` is a period in which a schedule needs a task's sleeping devices
 writes those rows.
 """
 
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import Poller
 from edgetrain.contracts.schedules import Appointment
 from edgetrain.storage.rows import BODY, TableRows

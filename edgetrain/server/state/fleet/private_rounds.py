@@ -15,7 +15,7 @@ from collections.abc import Sequence
 from functools import reduce
 from typing import Final
 
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import Contract, Identifier
 from edgetrain.contracts.tickets import DeviceRounds
 from edgetrain.server.state.migration import require_migrated

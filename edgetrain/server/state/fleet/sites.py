@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from botocore.exceptions import ClientError
 
 from edgetrain import limits
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import SiteJob, SiteRow, WakeMessage
 from edgetrain.contracts.sites.answers import Obstacle
 from edgetrain.errors import TransientError

@@ -6,8 +6,8 @@ There are two kinds of suspension, which are stored in different rows of the sta
   client's `CheckIn` row, and `restore_client` lifts it.
 - An operator suspends a site, and lifts that, with `suspend_site`. For a device, `DeviceStore.suspend` suffices.
 
-The Python API (`operating/fleet/participants.py`, `sdk/sites/public.py`) and the HTTP API (`api/fleet/change_fleet.py`) call
-these functions.
+The Python API (`operating/fleet/participants.py`, `sdk/sites/public.py`) and the HTTP API (`api/fleet/change_fleet.py`)
+call these functions.
 """
 
 from collections.abc import Iterable

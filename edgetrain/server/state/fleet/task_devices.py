@@ -21,7 +21,7 @@ from datetime import UTC, datetime
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import CheckIn, Contract, DeviceRow, Identifier, ReportRow, Rollout
 from edgetrain.contracts.base import optional
 from edgetrain.contracts.devices import DeviceHealth, DeviceState

@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any, Final
 from botocore.exceptions import ClientError
 
 from edgetrain import limits
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import CheckIn, Contract, OpenRound, Receipt, TicketRow
 from edgetrain.errors import TransientError
 from edgetrain.server.state.fleet.pollers import Pollers

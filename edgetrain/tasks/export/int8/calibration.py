@@ -15,8 +15,8 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.model_writer import ModelWriter
 from edgetrain.errors import ModelDiverged
+from edgetrain.federated.model_writer import ModelWriter
 from edgetrain.models.runtime.frozen_model import FrozenModel
 from edgetrain.tasks.export.int8.network import DetectorGraph
 

@@ -16,8 +16,8 @@ import numpy as np
 from ai_edge_litert import schema_py_generated as schema
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.model_writer import ModelWriter, Operator, Tensor, channel_scales
 from edgetrain.errors import UsageError
+from edgetrain.federated.model_writer import ModelWriter, Operator, Tensor, channel_scales
 from edgetrain.models.detection.centres import BOXES, LOGITS
 from edgetrain.tasks.compiler.half_precision import CONVOLUTIONS
 from edgetrain.tasks.export.int8.calibration import Observed, observe

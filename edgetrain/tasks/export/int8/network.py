@@ -17,8 +17,8 @@ from ai_edge_litert import schema_py_generated as schema
 from ai_edge_litert.interpreter import Interpreter, OpResolverType
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.model_writer import Operator
 from edgetrain.errors import UsageError
+from edgetrain.federated.model_writer import Operator
 from edgetrain.models.detection.centres import BOXES, LOGITS
 from edgetrain.tasks.compiler.half_precision import operator_of
 

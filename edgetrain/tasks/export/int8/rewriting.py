@@ -16,7 +16,7 @@ import numpy as np
 from ai_edge_litert import schema_py_generated as schema
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.model_writer import Operator
+from edgetrain.federated.model_writer import Operator
 from edgetrain.models.detection.centres import BOX_NUMBERS
 from edgetrain.tasks.compiler.half_precision import CONVOLUTIONS
 from edgetrain.tasks.export.int8.network import DetectorGraph, Node

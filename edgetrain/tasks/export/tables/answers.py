@@ -1,8 +1,8 @@
 """Convert a model's output into the answers of `predict`, in an ONNX graph.
 
 The graph of an exported table model has to answer as Edgetrain's own predictions do, so this module repeats
-`convert_outputs` (`models/inference/answers.py`) and `decide_classes` (`common/decisions.py`) with ONNX's operators. A
-`Tensor` is a name in the graph: `graph.apply` adds an operator, and `graph.store` a constant.
+`convert_outputs` (`models/inference/answers.py`) and `decide_classes` (`models/scoring/decisions.py`) with ONNX's
+operators. A `Tensor` is a name in the graph: `graph.apply` adds an operator, and `graph.store` a constant.
 
 An `AnswerPart` is the answer of one head, or of a model without heads. It is `count` numbers of the output from
 position `first` on, in the shape [*steps, width]. `steps` is empty unless each step of a sequence has an answer.

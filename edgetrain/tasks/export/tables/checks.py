@@ -13,7 +13,6 @@ import numpy as np
 
 from edgetrain import keys
 from edgetrain.common.array_types import Array
-from edgetrain.common.decisions import decide_classes
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.columns import NO_TOKEN
 from edgetrain.errors import DataInvalid, ProgramInvalid
@@ -29,6 +28,7 @@ from edgetrain.models.inference.answers import convert_outputs, split_head_value
 from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.inference.onnx_model import FATAL_LOG_LEVEL, load_onnx_runtime
 from edgetrain.models.runtime.frozen_model import LOGITS, FrozenModel
+from edgetrain.models.scoring.decisions import decide_classes
 
 #: The number of made-up rows. Their seed is fixed, so that the same export always passes or fails.
 ROWS: Final = 200

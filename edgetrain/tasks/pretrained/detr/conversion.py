@@ -12,8 +12,8 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.model_writer import Tensor
 from edgetrain.contracts import DetectorInput, SsdAnchors, SsdDecoder
+from edgetrain.federated.model_writer import Tensor
 from edgetrain.tasks.pretrained.detr.graph import Graph
 from edgetrain.tasks.pretrained.detr.network import DetrBuilder
 

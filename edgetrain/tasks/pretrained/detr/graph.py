@@ -13,7 +13,7 @@ import numpy.typing as npt
 from ai_edge_litert import schema_py_generated as schema
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.model_writer import ModelWriter, Operator, Tensor, channel_scales
+from edgetrain.federated.model_writer import ModelWriter, Operator, Tensor, channel_scales
 
 
 class Graph(ModelWriter):

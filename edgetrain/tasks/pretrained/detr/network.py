@@ -16,7 +16,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.model_writer import Tensor
+from edgetrain.federated.model_writer import Tensor
 from edgetrain.tasks.pretrained.detr.graph import Graph
 
 #: The prefix of the ResNet's weights.

@@ -8,13 +8,13 @@ import numpy as np
 import pytest
 
 from edgetrain import keys, limits
+from edgetrain.aws import row_keys
 from edgetrain.clients.device.answered import Answered
 from edgetrain.clients.device.cameras import PipedCamera
 from edgetrain.clients.device.folders import Files
 from edgetrain.clients.device.running import Pauses, Runner
 from edgetrain.clients.device.sources import StandardInput
 from edgetrain.clients.device.state import State, StateFile
-from edgetrain.common import row_keys
 from edgetrain.contracts import ReportRow, Rollout
 from edgetrain.federated.fleet.health import assess_health
 from edgetrain.operating.fleet.devices import list_devices

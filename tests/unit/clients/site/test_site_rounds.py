@@ -9,9 +9,9 @@ import numpy as np
 import pytest
 
 from edgetrain import keys, limits
+from edgetrain.aws import row_keys
 from edgetrain.clients.shared import layout
 from edgetrain.clients.shared.data import read_examples
-from edgetrain.common import row_keys
 from edgetrain.contracts import PublishModelRequest, ReportedRound, RunInput, SiteNotes, SiteOutcome
 from edgetrain.errors import ApiUnavailable, ColumnsDiffer, InvalidRunInput, QuorumNotReached
 from edgetrain.federated import weights

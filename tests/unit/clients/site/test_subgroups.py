@@ -13,13 +13,13 @@ from edgetrain import keys
 from edgetrain.cli.display.site_log import show_entry
 from edgetrain.clients.shared import rules
 from edgetrain.clients.shared.data import read_examples
-from edgetrain.common.intervals import compute_wilson_interval
 from edgetrain.contracts import InputSpec, SiteTerms, TaskSpec, TensorSpec
 from edgetrain.contracts.subgroups import Grouping
 from edgetrain.documents.sites import LogEntry
 from edgetrain.errors import InvalidRunInput, QuorumNotReached, WorkRefused
 from edgetrain.federated.weights import decode
 from edgetrain.inputs.tables.columns import Category, Columns, Number
+from edgetrain.models.scoring.intervals import compute_wilson_interval
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports.page import report
 from tests.helpers.fakes.programs import SPEC, ToyProgram

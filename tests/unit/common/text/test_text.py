@@ -1,6 +1,6 @@
 import pytest
 
-from edgetrain.common.text.metric_words import name_metric
+from edgetrain.models.scoring.metric_words import name_metric
 
 
 @pytest.mark.parametrize(

@@ -1,10 +1,10 @@
 import numpy as np
 import pytest
 
-from edgetrain.common.equal_rows import has_few_combinations
 from edgetrain.datasets.holdout.decided_sides import DecidedSides
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.train_test_split import ImportHoldOut
+from edgetrain.inputs.equal_rows import has_few_combinations
 
 
 def test_sides_are_found_as_in_a_dict_in_which_training_wins():

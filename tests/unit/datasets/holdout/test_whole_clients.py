@@ -9,7 +9,6 @@ from scipy import stats
 
 from edgetrain.arguments.given import gather_arguments
 from edgetrain.arguments.opening import task_and_data
-from edgetrain.common.intervals import DOUBT, SKEW, Z, estimate_share
 from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import TensorSpec
 from edgetrain.datasets.from_options import open_named_data
@@ -24,6 +23,7 @@ from edgetrain.models.detection.findings import findings_in
 from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
 from edgetrain.models.evaluation.verdicts import verdict_of
 from edgetrain.models.runtime.metrics.assessing import assess_answers
+from edgetrain.models.scoring.intervals import DOUBT, SKEW, Z, estimate_share
 from edgetrain.operating.erasure.successors import store_successor
 from edgetrain.tables import Columns, Number
 from edgetrain.tasks.registry import get_task

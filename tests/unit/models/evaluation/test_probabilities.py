@@ -9,7 +9,6 @@ from scipy.special import softmax
 from sklearn.metrics import confusion_matrix, precision_score
 
 from edgetrain import limits
-from edgetrain.common.text.class_settings import parse_thresholds
 from edgetrain.contracts import Lineage, Manifest
 from edgetrain.models.evaluation.kept_thresholds import record_thresholds
 from edgetrain.models.evaluation.verdicts import verdict_of, verdict_on
@@ -17,6 +16,7 @@ from edgetrain.models.runtime.metrics import evaluation
 from edgetrain.models.runtime.metrics.assessing import assess_answers
 from edgetrain.models.runtime.metrics.calibration import find_miscalibration
 from edgetrain.models.runtime.metrics.tallies import assess_tally, tally_answers
+from edgetrain.models.scoring.class_settings import parse_thresholds
 from edgetrain.server.reports.verdict import how_good
 from tests.helpers.fakes.programs import SPEC
 

@@ -5,11 +5,11 @@ import shlex
 
 import pytest
 
-from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.probabilities import name_thresholds, normalize_thresholds
 from edgetrain.models.evaluation.comparison import compare_versions, warn_about
 from edgetrain.models.evaluation.threshold_changes import add_threshold_change, describe_threshold_change
+from edgetrain.models.scoring.chosen_thresholds import choose_thresholds
 from tests.helpers.fakes.programs import SPEC
 
 

@@ -6,12 +6,12 @@ from scipy import stats
 from sklearn import metrics as sk
 from sklearn.dummy import DummyClassifier, DummyRegressor
 
-from edgetrain.common.client_results import rank_evaluations
-from edgetrain.common.intervals import compute_wilson_interval
 from edgetrain.contracts import ClientEvaluation, TensorSpec
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.detection.findings import findings_in
 from edgetrain.models.runtime.metrics.assessing import assess_answers, score_clients
+from edgetrain.models.scoring.client_results import rank_evaluations
+from edgetrain.models.scoring.intervals import compute_wilson_interval
 from tests.helpers.fakes.programs import SPEC
 
 NAMES = ("usual", "rare", "never given", "absent")

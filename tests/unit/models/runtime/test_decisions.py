@@ -5,7 +5,6 @@ import pytest
 from sklearn import metrics as sk
 
 from edgetrain.clients.device.doubts import find_doubtful_class, list_doubtful_windows
-from edgetrain.common.decisions import decide_classes
 from edgetrain.models.inference.answers import Answers, parse_answers
 from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.inference.quantities import measure_answers as count_answers
@@ -14,6 +13,7 @@ from edgetrain.models.runtime.metrics.evaluation import evaluate
 from edgetrain.models.runtime.metrics.noisy_tallies import noisy_accuracy_of, noisy_tally_of
 from edgetrain.models.runtime.metrics.score_histograms import count_examples
 from edgetrain.models.runtime.metrics.tallies import assess_on, metrics_of, tally_of
+from edgetrain.models.scoring.decisions import decide_classes
 from tests.helpers.fakes.programs import SPEC, ToyProgram
 
 METRICS = ("accuracy", "balanced_accuracy", "precision", "recall", "f1_score", "micro_recall", "false_positives", "auc")

@@ -8,8 +8,8 @@ import safetensors.numpy
 
 import edgetrain
 from edgetrain import keys, limits
-from edgetrain.common.delivery import Delivery
 from edgetrain.errors import ProgramInvalid, TaskInvalid, TrainingFailed
+from edgetrain.models.delivery import Delivery
 from edgetrain.models.runtime.trainers.program import load_program
 from edgetrain.tasks.compiler.specs import INITIAL_SEED
 from tests.helpers.devices.machines import Client, X, Y

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from ai_edge_litert import schema_py_generated as schema
 
-from edgetrain.common.model_writer import ModelWriter, Operator
+from edgetrain.federated.model_writer import ModelWriter, Operator
 from edgetrain.models.runtime.frozen_model import FrozenModel
 from edgetrain.models.runtime.row_batches import RowBatches
 from tests.helpers.fakes.programs import SPEC

@@ -16,10 +16,10 @@ import pytest
 import edgetrain
 from edgetrain import keys, limits
 from edgetrain.clients.device.allowed_code import identify_code
-from edgetrain.common.delivery import Delivery
 from edgetrain.errors import ProgramInvalid, TaskChanged, TaskInvalid
 from edgetrain.importing.tasks.changes import is_outdated
 from edgetrain.importing.tasks.programs import upload_program
+from edgetrain.models.delivery import Delivery
 from edgetrain.models.runtime.trainers.code import Code
 from edgetrain.models.runtime.trainers.modules import anew
 from edgetrain.models.runtime.trainers.named_files import remarks_on_files

@@ -12,7 +12,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from edgetrain import limits
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.deployment.handlers import route_entry
 from edgetrain.errors import TransientError
 from edgetrain.server.api.http import CHANGES_TABLE

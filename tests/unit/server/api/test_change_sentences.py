@@ -7,8 +7,8 @@ import pytest
 
 import edgetrain
 from edgetrain import __version__
+from edgetrain.aws import row_keys
 from edgetrain.cloud.changes import REFUSALS, USAGE_REFUSALS
-from edgetrain.common import row_keys
 from edgetrain.contracts import DeviceReport, DeviceRow, ReportRow
 from edgetrain.contracts.changes import StoredChange
 from edgetrain.deployment.handlers import route_entry

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from edgetrain import limits
+from edgetrain.aws import row_keys
 from edgetrain.cloud.changes import read_changes
-from edgetrain.common import row_keys
 from edgetrain.contracts import Contract
 from edgetrain.contracts.changes import Change
 from edgetrain.deployment.handlers import route_entry

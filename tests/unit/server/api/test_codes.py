@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from edgetrain import limits
+from edgetrain.aws import row_keys
 from edgetrain.clients.device.enrolling import enrol_key
-from edgetrain.common import row_keys
 from edgetrain.common.p256 import new_key, public_pem
 from edgetrain.contracts import EnrolmentRow, InvitedSite
 from edgetrain.errors import ApiRefused, DeviceNotFound, UsageError

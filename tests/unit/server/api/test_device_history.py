@@ -5,7 +5,7 @@ from datetime import timedelta
 import pytest
 
 from edgetrain import limits
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import Availability, CheckIn, DeviceReport, ReportRow
 from edgetrain.contracts.changes import StoredChange
 from edgetrain.federated.fleet.health import summarize_report

@@ -5,10 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from edgetrain.aws import row_keys
 from edgetrain.clients.device.api import DeviceApi
 from edgetrain.clients.device.enrolling import enrol_key
 from edgetrain.clients.device.queue import Sighting
-from edgetrain.common import row_keys
 from edgetrain.common.p256 import new_key
 from edgetrain.contracts import (
     Availability,

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from edgetrain import keys, limits
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import RunRow, TrainingRecord, VersionPromotion
 from edgetrain.errors import TransientError
 from edgetrain.server.api.task_state.work import RECENT_RUNS

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from edgetrain import limits
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import Availability, CheckIn, DeviceReport, ReportRow
 from edgetrain.errors import ApiRefused, DeviceNotFound, NameTaken, UsageError
 from edgetrain.migrations.deployment.device_indexes import index_names

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from edgetrain import keys
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import (
     CheckIn,
     DeviceRow,

@@ -7,7 +7,7 @@ from datetime import timedelta
 import pytest
 from pydantic import ValidationError
 
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts.schedules import format_time
 from edgetrain.errors import TransientError
 from edgetrain.server.operations.allowance import Allowance

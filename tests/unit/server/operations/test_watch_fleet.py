@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from edgetrain import keys, limits
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import DeviceRow
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.drift import (

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from edgetrain.common.text.figures import format_decimal
-from edgetrain.common.text.metric_words import format_apart
+from edgetrain.models.scoring.metric_words import format_apart
 from edgetrain.server.reports.bars import Bars, draw_bars, whole_ticks
 from edgetrain.server.reports.charts import MAX_POINTS, Band, Chart, Line, Scale, draw, thinned, ticks
 from edgetrain.server.reports.numbers import dollars, duration, metric, plain, price, size

@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from edgetrain import keys
+from edgetrain.aws.function_memory import FunctionMemory
 from edgetrain.cloud.federation import Federation as Deployed
-from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.contracts import EvaluatedRound, RunRecord
 from edgetrain.runs.planning import plan
 from edgetrain.server.history.reading import read_facts

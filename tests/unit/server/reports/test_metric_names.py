@@ -1,6 +1,6 @@
 """How reports name the metrics of a model with several heads."""
 
-from edgetrain.common.text.metric_words import spell_metric
+from edgetrain.models.scoring.metric_words import spell_metric
 from edgetrain.server.reports.numbers import metrics_in
 
 

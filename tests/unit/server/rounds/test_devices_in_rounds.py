@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.common.p256 import new_key
 from edgetrain.contracts import CountedUpdate, Ticket
 from edgetrain.errors import QuorumNotReached, RequestRefused, TransientError

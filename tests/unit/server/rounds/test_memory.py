@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from edgetrain import keys, limits
-from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.aws.function_memory import FunctionMemory
 from edgetrain.contracts import ClientSettings, FrozenWeight, TaskSpec, TensorSpec
 from edgetrain.deployment.handlers.state_entry import round_stores
 from edgetrain.errors import InvalidRunInput

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from edgetrain import keys, limits
-from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.aws.function_memory import FunctionMemory
 from edgetrain.contracts import ClientData, ClientSettings, DataIndex, ProgramPointer, SiteDeclaration, TensorSpec
 from edgetrain.contracts.tasks import FrozenCost
 from edgetrain.errors import InvalidRunInput

@@ -5,7 +5,7 @@ from datetime import timedelta
 import pytest
 
 from edgetrain import keys
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import VersionFailure, VersionPromotion
 from edgetrain.errors import TransientError
 from edgetrain.server.api.devices.add_device_report import _count_failure

@@ -12,7 +12,7 @@ from collections import Counter
 import pytest
 
 from edgetrain import limits
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 from edgetrain.contracts import Poller
 from edgetrain.contracts.fleet_summary import DeviceGroup, VersionDevices
 from edgetrain.federated.fleet.stage_plans import parse_stage_plan

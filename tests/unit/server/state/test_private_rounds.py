@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from edgetrain import limits
-from edgetrain.common.row_keys import DYNAMO_PRIVACY
+from edgetrain.aws.row_keys import DYNAMO_PRIVACY
 from edgetrain.contracts import Availability, CheckIn, PrivacyBudget, RunShare
 from edgetrain.contracts.tickets import RoundsTaken
 from edgetrain.errors import TransientError

@@ -1,7 +1,7 @@
 """The patterns with which IAM grants name a kind of object, or a kind of row in the state table.
 
-All stacks build their grants (`edgetrain.common.grants`) from this table. A pattern has to match the keys that
-`edgetrain.keys` or `edgetrain.common.row_keys` builds. As in IAM, `*` matches any characters, including slashes.
+All stacks build their grants (`edgetrain.aws.grants`) from this table. A pattern has to match the keys that
+`edgetrain.keys` or `edgetrain.aws.row_keys` builds. As in IAM, `*` matches any characters, including slashes.
 
 A pattern grants nothing by itself, but widening one widens every grant that uses it. docs/reference/objects.md says
 which step reads and writes each object.
@@ -10,7 +10,7 @@ which step reads and writes each object.
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.common import row_keys
+from edgetrain.aws import row_keys
 
 # RunsBucket, by kind of object (edgetrain/keys.py makes the keys).
 RUN_FILES: Final = "runs/*"

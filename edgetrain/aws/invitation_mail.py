@@ -7,7 +7,7 @@ import html
 import re
 from typing import Final
 
-from edgetrain.common.accounts import TEMPORARY_PASSWORD_DAYS
+from edgetrain.aws.accounts import TEMPORARY_PASSWORD_DAYS
 
 SUBJECT: Final = "Your invitation to Edgetrain"
 #: The user pool is created before the web app has an address, so its template cannot have one.

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from edgetrain.common import telemetry
-from edgetrain.common.telemetry import KINDS, Measures
+from edgetrain.aws import telemetry
+from edgetrain.aws.telemetry import KINDS, Measures
 from edgetrain.deployment.handlers.lambda_runtime import Handler, Telemetry, stem_of
 from tests.helpers.rounds.handlers import STATES, Context
 from tools import metrics, pages

@@ -7,9 +7,9 @@ from typing import Any, Final
 
 import numpy as np
 
-from edgetrain.common.text.classes import Classes
 from edgetrain.contracts.probabilities import THRESHOLD_DIGITS
 from edgetrain.errors import TaskInvalid
+from edgetrain.inputs.classes import Classes
 
 #: How far the thresholds of all classes may add up to more or less than 1:
 #: as far as rounding each to two digits can take them.

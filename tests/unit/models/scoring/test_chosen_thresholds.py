@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
-from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.errors import UsageError
+from edgetrain.models.scoring.chosen_thresholds import choose_thresholds
 from tests.helpers.fakes.programs import SPEC
 
 PUMPS = SPEC.model_copy(update={"labels": ("fails", "works"), "thresholds": (0.04, 0.96)})

@@ -4,8 +4,14 @@ import numpy as np
 import pytest
 from scipy import stats
 
-from edgetrain.common import intervals
-from edgetrain.common.intervals import SourceSums, estimate_difference, estimate_mean, estimate_score, sum_sources
+from edgetrain.models.scoring import intervals
+from edgetrain.models.scoring.intervals import (
+    SourceSums,
+    estimate_difference,
+    estimate_mean,
+    estimate_score,
+    sum_sources,
+)
 
 TRIALS = 1000
 COUNTS = (3, 4, 6, 10, 24, 200)

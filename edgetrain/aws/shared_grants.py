@@ -2,8 +2,8 @@
 
 from typing import Final
 
-from edgetrain.common import key_patterns, row_keys
-from edgetrain.common.grants import Rows
+from edgetrain.aws import key_patterns, row_keys
+from edgetrain.aws.grants import Rows
 
 #: The grants of a function that reads the record of a task's devices (edgetrain/server/state/fleet/task_devices.py).
 READS_TASK_DEVICES: Final = (

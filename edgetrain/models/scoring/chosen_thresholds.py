@@ -14,11 +14,11 @@ from collections.abc import Mapping, Sequence
 from numbers import Real
 from typing import Any, Final
 
-from edgetrain.common.text.class_settings import number_classes, parse_thresholds
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.contracts.probabilities import name_thresholds, normalize_thresholds
 from edgetrain.errors import TaskInvalid, UsageError
+from edgetrain.models.scoring.class_settings import number_classes, parse_thresholds
 
 #: A number with a decimal point or comma, and optionally an exponent and a per cent sign: `0.1`, `0,1`, `1e-3`, `10%`.
 NUMBER: Final = re.compile(r"(?P<digits>[-+]?(?:\d+[.,]?\d*|[.,]\d+)(?:e[-+]?\d+)?)\s*(?P<percent>%)?", re.IGNORECASE)

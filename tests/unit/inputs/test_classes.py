@@ -1,7 +1,7 @@
 import numpy as np
 import pytest
 
-from edgetrain.common.text.classes import Classes
+from edgetrain.inputs.classes import Classes
 
 WEATHER = Classes(("dry", "Größe", "wet day"))
 

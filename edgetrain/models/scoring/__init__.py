@@ -1,0 +1,1 @@
+"""Decide classes by thresholds, and give scores their intervals, folds and tables."""
