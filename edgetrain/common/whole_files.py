@@ -54,20 +54,18 @@ def save_file(path: Path, body: str | bytes | Iterable[bytes]) -> None:
         replace_file(path, body.encode() if isinstance(body, str) else body)
 
 
-def replace_file(
-    path: Path, body: bytes | Iterable[bytes], mode: int | None = None, *, is_new: bool = False, is_cache: bool = False
-) -> None:
+def replace_file(path: Path, body: bytes | Iterable[bytes], mode: int | None = None, *, is_new: bool = False) -> None:
     """Write a file with this content, as `stage_file` does.
 
     Raises:
         OSError: the file cannot be written.
     """
-    with stage_file(path, mode, is_new=is_new, is_cache=is_cache) as staged, staged.open("wb") as file:
+    with stage_file(path, mode, is_new=is_new) as staged, staged.open("wb") as file:
         file.writelines([body] if isinstance(body, bytes) else body)
 
 
 @contextmanager
-def stage_file(path: Path, mode: int | None = None, *, is_new: bool = False, is_cache: bool = False) -> Iterator[Path]:
+def stage_file(path: Path, mode: int | None = None, *, is_new: bool = False) -> Iterator[Path]:
     """Yield a hidden path to write to. If the block ends without an error, its content replaces that of `path`.
 
     The replacement is atomic wherever a rename is possible. A link is followed, and a pipe or a device gets the
@@ -77,7 +75,6 @@ def stage_file(path: Path, mode: int | None = None, *, is_new: bool = False, is_
         path: The file to write.
         mode: Its permissions. By default an existing file keeps its own, and a new one follows the umask.
         is_new: Refuse an existing file.
-        is_cache: Do not wait until the content is on the disk.
 
     Raises:
         FileExistsError: the file exists, and `is_new` is set.
@@ -101,8 +98,7 @@ def stage_file(path: Path, mode: int | None = None, *, is_new: bool = False, is_
     with open_scratch(target.parent) as scratch:
         staged = scratch / path.name
         yield staged
-        if not is_cache:
-            sync_to_disk(staged)
+        sync_to_disk(staged)
         if mode is not None:
             staged.chmod(mode)
         elif target.exists():
@@ -111,8 +107,7 @@ def stage_file(path: Path, mode: int | None = None, *, is_new: bool = False, is_
             _rename_if_free(staged, target)
         else:
             _rename_over(staged, target, mode)
-        if not is_cache:
-            sync_names(target.parent)
+        sync_names(target.parent)
 
 
 def check_writable(path: Path) -> None:
