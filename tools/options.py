@@ -116,7 +116,7 @@ def make_sources() -> dict[Path, str]:
     """Return each generated file with the content that it should have, formatted like all other code."""
     sources = {}
     for file, lines in (
-        (PACKAGE / "sdk" / "arguments" / "keywords.py", format_keywords()),
+        (PACKAGE / "arguments" / "keywords.py", format_keywords()),
         (PACKAGE / "contracts" / "reading.py", format_contracts()),
     ):
         command = [sys.executable, "-m", "ruff", "format", "--stdin-filename", str(file)]

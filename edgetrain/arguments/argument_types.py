@@ -36,5 +36,5 @@ type ThresholdsLike = Mapping[Any, float | str] | Sequence[str] | str | float
 #: `DataOptions`.
 type LabelledLike = str | Path | Frames | DataOptions
 #: The input of a prediction. A mapping is one row or has columns, and `bytes` are a file's content. `read_parts` in
-#: `models/inputs.py` reads every form.
+#: `predicting/inputs.py` reads every form.
 type RowsLike = str | Path | Frame | Mapping[str, Any] | DataOptions | npt.NDArray[Any] | bytes | Sequence[Any]

@@ -1,7 +1,7 @@
 """List, download and verify the published versions in ModelsBucket.
 
 A version's manifest lists its files with their checksums, and each download is checked against it. To *stage* files is
-to write them into a temporary folder, from which `saving.py` makes the user's folder.
+to write them into a temporary folder, from which `exporting/saving.py` makes the user's folder.
 
 A `Federation` holds a deployment's buckets and state table. The ONNX files of a version with a user's own trainer are
 *attached* after its publication, so its stored manifest does not list them; `add_attached_onnx` adds them.

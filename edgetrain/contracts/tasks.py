@@ -486,7 +486,7 @@ class TaskSpec(Contract):
         return self.model_copy(update={"input_spec": self.input_spec.changed(**fields)})
 
     def with_thresholds(self, thresholds: Thresholds | None) -> Self:
-        """Return a copy with other thresholds. `edgetrain.models.scoring.class_settings` parses those that users type."""
+        """Return a copy with other thresholds. `models/scoring/class_settings.py` parses those that users type."""
         return self.model_copy(update={"thresholds": thresholds})
 
     def as_trained(self, settings: ClientSettings) -> Self:

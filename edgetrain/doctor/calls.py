@@ -21,7 +21,7 @@ from pydantic import TypeAdapter, ValidationError
 from edgetrain.cloud.api_client import Send
 from edgetrain.common.http import Reply
 from edgetrain.server.api.routes import ROUTES
-from edgetrain.server.state.central.promotions import STARTING
+from edgetrain.server.state.central.endpoints import STARTING
 
 #: API Gateway's own statuses: while its authoriser does not yet know a new app client of Cognito, which has got the
 #: token; and while a route or a function is throttled.

@@ -1,7 +1,7 @@
 """The results of the Python API, which the commands also print with `--json`.
 
-This file has those about data, tasks, central trainings and the cloud; the other topics have a `documents.py` in their
-folders. Their schemas in docs/reference/ are generated from these classes (`make generate`).
+This file has those about data, tasks, central trainings and the cloud; each other topic has its own file. Their
+schemas in docs/reference/ are generated from these classes (`make generate`).
 
 The classes' docstrings and the fields' descriptions become part of those schemas. A field made with `optional` is left
 out of the JSON while it is None.

@@ -11,8 +11,8 @@ from pydantic import Field
 from edgetrain.contracts.base import Document
 
 #: What can be pruned. An evaluation is a run without rounds, and a training is a central one. A stray file is a file in
-#: a task's uploaded sources that the task's code does not name. `selection.py` derives the user's choices from these
-#: names.
+#: a task's uploaded sources that the task's code does not name. `pruning/selection.py` derives the user's choices from
+#: these names.
 Kind = Literal["run", "evaluation", "training", "version", "dataset", "stray-file"]
 
 

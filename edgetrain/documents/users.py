@@ -1,8 +1,8 @@
 """The results of `edgetrain users` and of the Python API for users, which the commands print with `--json`.
 
-`accounts.py` builds them. The API has two kinds of users, both in Cognito. A *person* signs in with a browser, and has
-the permissions of their groups: reviewer, admin and operator. A *machine user* is an app client with a secret, and its
-permissions are its *scopes*.
+`operating/users/accounts.py` builds them. The API has two kinds of users, both in Cognito. A *person* signs in with a
+browser, and has the permissions of their groups: reviewer, admin and operator. A *machine user* is an app client with a
+secret, and its permissions are its *scopes*.
 
 The classes' docstrings and the fields' descriptions are published in the JSON Schemas, which `documents/schemas.py`
 writes.

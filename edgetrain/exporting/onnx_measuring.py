@@ -4,7 +4,7 @@ A version's figures are the trainer's, but endpoints and devices answer with the
 predictor that answers requests, the trainer is run on the same labelled examples, and their scores are compared. The
 tolerances below leave room for what a right export may change.
 
-`evaluating.py` and `onnx_records.py` call `measure_onnx`. The terms:
+`sdk/models/evaluating.py` and `onnx_records.py` call `measure_onnx`. The terms:
 
 - A *trainer* is a task's own training code, such as a PyTorch script. Its `evaluate` returns metrics. It may also have
   a `predict`, which returns answers (`spec.predicts`), and an `export`, which writes the *graph*: `model.onnx`.

@@ -5,8 +5,8 @@ That file may answer differently from the trainer, so both are scored on the sam
 `OnnxCheck`: the export's hash, whether the two differ, and their scores. An `Exporter` loads the trainer, and calls its
 `export`.
 
-`attaching.py` calls `measure_once` when a version goes live, and a simulation calls `measure_on_test_set` at its end. A
-trainer *with `read`* reads the clients' folders itself, and gets no arrays.
+`versions/attaching.py` calls `measure_once` when a version goes live, and a simulation calls `measure_on_test_set` at
+its end. A trainer *with `read`* reads the clients' folders itself, and gets no arrays.
 """
 
 from collections.abc import Callable, Iterator, Mapping

@@ -1,8 +1,8 @@
 """Connect to a deployment's feedback, and read the boxes with which a reviewer corrects it.
 
 *Feedback* is an image with its objects that a person or a device has sent for a detector. A *reviewer* accepts or
-rejects it, and may replace its boxes. `public.py` calls these functions for `Deployment.feedback`. They reach the state
-table and DataBucket directly, with the caller's AWS permissions, and not through the API.
+rejects it, and may replace its boxes. `sdk/feedback/public.py` calls these functions for `Deployment.feedback`. They
+reach the state table and DataBucket directly, with the caller's AWS permissions, and not through the API.
 
 A box's coordinates are fractions of the image's width and height. `labels` are the names of the detector's classes.
 """

@@ -1,4 +1,4 @@
-"""Read the labelled files on which `evaluating.py` measures a version.
+"""Read the labelled files on which `sdk/models/evaluating.py` measures a version.
 
 They are encoded as the version's training data were, by its `task.json` (the *spec*), and the readers find their
 sources as for an import. If versions with different classes are compared, the examples are labelled by a merged spec.

@@ -1,7 +1,7 @@
 """A finished run as a short piece of HTML, for notebooks.
 
-Jupyter shows it for a simulation's `Result` (`results.py`). The *verdict* says in words how good the model is. The
-*baselines* are the models with which it is compared, such as one that was trained on the pooled data. `element` and
+Jupyter shows it for a simulation's `Result` (`sdk/runs/results.py`). The *verdict* says in words how good the model is.
+The *baselines* are the models with which it is compared, such as one that was trained on the pooled data. `element` and
 `table` build HTML, as for a run's report.
 """
 

@@ -1,4 +1,4 @@
-"""Make the HTML reports of a deployment's runs and central trainings, for the Python API (`methods.py`, `public.py`).
+"""Make the HTML reports of a deployment's runs and central trainings, for the Python API.
 
 This module only reads the *facts*, which are everything that a report shows, and passes them to `server/reports/`. The
 `write_` functions return the page as text, and save no file. A `Federation` has the deployment's stores: `data` and

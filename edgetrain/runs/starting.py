@@ -2,7 +2,7 @@
 
 A run's *input* is the JSON document with its settings, with which the state machine is started. It can only point to
 files, so a user's own strategy and seeded first weights have to be in ModelsBucket by then. `complete_input` is called
-for a deployed run and its plan (`federating.py`), for a schedule, and for a simulation.
+for a deployed run and its plan (`sdk/runs/federating.py`), for a schedule, and for a simulation.
 
 `wanted.input` has only the fields that the user has set, and `wanted.parsed` the same input with all defaults. A
 *learner*, such as boosted trees or `Linear`, learns from sums over the examples, and takes no training steps.

@@ -5,7 +5,8 @@ RunsBucket, from which `read_training` makes one document.
 
 A training has up to three records: `TrainingRecord` with its input, `ScoredModel` with the test metrics of the new
 model and of the live version, and its *outcome*, which says how it ended and which version it published. The training's
-id is also the name of its execution. `methods.py` starts trainings, and `Training` in `public.py` follows them.
+id is also the name of its execution. `sdk/runs/methods.py` starts trainings, and `Training` in `sdk/runs/public.py`
+follows them.
 """
 
 import json

@@ -5,11 +5,11 @@ With `save=`, the folder gets only the model and its report. With `folder=`, it 
 it shows before the work. A marker file shows that a simulation has not ended, and allows the next one to delete its
 records.
 
-`simulate.py` calls `claim_folder`, `preparing.py` sets the marker if records are kept, and `finishing.py` calls
-`save_results` and removes the marker. *Records* are the objects that a deployment would keep in its buckets. To *stage*
-a model is to write its files into an empty folder, from which they are then moved or converted. A `ModelSource` is a
-model that can stage itself, and its `clients` are the personal models that are saved beside it. A *trainer* is a task's
-own training code, which may have an `export` function.
+`sdk/simulation/simulate.py` calls `claim_folder`, `preparing.py` sets the marker if records are kept, and
+`sdk/simulation/finishing.py` calls `save_results` and removes the marker. *Records* are the objects that a deployment
+would keep in its buckets. To *stage* a model is to write its files into an empty folder, from which they are then moved
+or converted. A `ModelSource` is a model that can stage itself, and its `clients` are the personal models that are saved
+beside it. A *trainer* is a task's own training code, which may have an `export` function.
 """
 
 import shutil

@@ -6,10 +6,10 @@ machine does it when their model is asked for (ADR 72).
 
 The step is deterministic, so no bucket stores its result, and an erasure has nothing further to delete.
 
-A simulation creates a `LocalStep` when it ends (`outcome.py`). For a deployment's run, `simulation/personal_models.py`
-calls `open_local_step`. The *shared model* is the run's result, and `shared` its weights. The *index* describes the
-run's data set. Its *members* are the clients with training examples. A *test client* has only test examples, and has
-taken no part in the run.
+A simulation creates a `LocalStep` when it ends (`sdk/simulation/outcome.py`). For a deployment's run,
+`personal_models.py` calls `open_local_step`. The *shared model* is the run's result, and `shared` its weights. The
+*index* describes the run's data set. Its *members* are the clients with training examples. A *test client* has only
+test examples, and has taken no part in the run.
 """
 
 from collections.abc import Callable

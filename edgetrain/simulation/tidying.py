@@ -113,7 +113,8 @@ class KeptStates(FolderStore):
     """The clients' states, moved out of a simulation's folder before that is deleted.
 
     A client's *state* is what it keeps between rounds, such as the weights of its personal model. The simulation's
-    result reads them from here (`outcome.py`), and they are deleted together with the last result that uses them.
+    result reads them from here (`sdk/simulation/outcome.py`), and they are deleted together with the last result that
+    uses them.
     """
 
     def __init__(self, data: Path) -> None:

@@ -6,6 +6,11 @@ from pathlib import Path
 
 #: The packages of the product.
 OURS = ("edgetrain", "lambdas", "localcloud", "stacks", "training_jobs")
+#: The Python API, and the packages of `edgetrain/` that do its work.
+API_PACKAGES = (
+    *("sdk", "doctor", "owners", "operating", "simulation", "runs"),
+    *("predicting", "exporting", "arguments", "importing", "cloud", "documents"),
+)
 ROOT = Path(__file__).parents[2]
 
 

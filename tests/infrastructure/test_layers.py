@@ -19,7 +19,7 @@ from edgetrain.deployment.packaging.layers import LayerArchives, build_layers
 from edgetrain.deployment.targets import host_target
 from edgetrain.federated.privacy.accounting import _compute_cohort_epsilon, _compute_sampled_epsilon
 from stacks.project import PROJECT
-from tests.helpers.project import find_handler
+from tests.helpers.project import API_PACKAGES, find_handler
 
 #: Packages in Lambda's Python runtime.
 OF_THE_RUNTIME = ("boto3", "botocore", "s3transfer", "dateutil", "urllib3")
@@ -226,7 +226,7 @@ def test_the_code_layer_has_one_engine_and_nothing_for_operators(archives: Layer
     assert len([name for name in names if "/libraries/engine-" in name]) == 1
     for_operators = (
         "edgetrain/cli/",
-        "edgetrain/sdk/",
+        *(f"edgetrain/{name}/" for name in API_PACKAGES),
         "edgetrain/deployment/constructs/",
         "edgetrain/deployment/packaging/",
     )

@@ -15,7 +15,7 @@ BOOLEANS: Final = {**dict.fromkeys(TRUE, True), **dict.fromkeys(FALSE, False)}
 #: The spellings of yes and no that `flag_of` accepts.
 FLAGS: Final = {**BOOLEANS, "1": True, "yes": True, "0": False, "no": False, "": False}
 #: Answers to a yes-no question that are used as names of classes. Some, such as `f` or `n`, may also mean something
-#: else, so `answers.py` decides by a column's other values whether they count.
+#: else, so `inputs/answers.py` decides by a column's other values whether they count.
 YES: Final = ("yes", "y", "t", "positive", "on", "ja", "oui", "sí", "si", "sim", "tak", "да")
 NO: Final = ("no", "n", "f", "negative", "off", "nein", "non", "não", "nee", "nie", "нет")
 ANSWERS: Final = {**BOOLEANS, **dict.fromkeys(YES, True), **dict.fromkeys(NO, False)}

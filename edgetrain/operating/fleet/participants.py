@@ -1,6 +1,6 @@
 """List the devices and browsers that take part in rounds, and lift their suspensions.
 
-The methods `clients` and `restore` in `public.py` call this; the first is behind `edgetrain devices clients`.
+The methods `clients` and `restore` in `sdk/fleet/public.py` call this; the first is behind `edgetrain devices clients`.
 
 Two stores in the state table are joined here. `DeviceStore` has a row for each enrolled device, and none for browsers.
 `TicketStore` has a *check-in* row for each task and each client that has asked for work on that task.

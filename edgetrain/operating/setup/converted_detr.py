@@ -1,8 +1,8 @@
 """The files of the pretrained detector DETR. Its weights are converted once, and kept in the user's cache.
 
 The published weights come from the Hugging Face hub, and `convert` makes a LiteRT model of them. `first_detectors.py`
-and `public.py` publish the resulting files as a version. `detr` is the module with the model's constants, such as its
-classes and checksums, and `objects` is the built-in task that DETR belongs to by default.
+and `sdk/models/public.py` publish the resulting files as a version. `detr` is the module with the model's constants,
+such as its classes and checksums, and `objects` is the built-in task that DETR belongs to by default.
 """
 
 import hashlib

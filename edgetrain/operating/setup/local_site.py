@@ -2,9 +2,9 @@
 
 A small server on 127.0.0.1 serves the published web app from its bucket, and passes `/api/` on to the API.
 
-`web.py` calls `serve_site`. A *site* here is the web site, and not a client of a federation. `Outputs` are the outputs
-of the deployment's stacks, such as its URLs and buckets. The files are read with the operator's AWS credentials.
-Requests to the API carry only the token with which the browser has signed in.
+`sdk/cloud/web.py` calls `serve_site`. A *site* here is the web site, and not a client of a federation. `Outputs` are
+the outputs of the deployment's stacks, such as its URLs and buckets. The files are read with the operator's AWS
+credentials. Requests to the API carry only the token with which the browser has signed in.
 """
 
 from collections.abc import Callable, Iterable

@@ -1,7 +1,7 @@
 """Import the sample task into temporary folders, from which its objects can be added to any deployment.
 
 The *sample* is the built-in task `digits` with its own data, which gives a new deployment something to train at once.
-`operating/setup/finishing.py` and `setup_archives.py` call `build_sample`, and `server/setup/sample.py` copies the
+`finishing.py` and `archives.py` call `build_sample`, and `server/setup/sample.py` copies the
 result into the buckets. The import is the ordinary one. It writes to a `Federation`, the stores of a deployment, which
 here are folders and a table in memory, as in a simulation.
 """

@@ -1,4 +1,4 @@
-"""Invite sites, with the programs of their tasks. The methods of `Sites` (`public.py`) call this for the operator.
+"""Invite sites, with the programs of their tasks. The methods of `Sites` call this for the operator.
 
 An *invitation* is a document that the operator gives to a site's owner, who creates the site from it. It has a code
 unless the site has joined, the API's URL, and the public key of the mask keeper if there is one. For each task it has

@@ -1,8 +1,8 @@
 """Give a site's owner one interface, `Home`, to the two places in which a site can run.
 
 `Server` is a site in a folder on the owner's machine, and `InAccount` in `in_account.py` is one in the owner's AWS
-account. The owner's commands (`owner.py`) work with either. A device with a policy also uses `Server`, for the folder
-of its audit log. The *policy* is the owner's file that says what the site may do and share.
+account. The owner's commands (`sdk/sites/owner.py`) work with either. A device with a policy also uses `Server`, for
+the folder of its audit log. The *policy* is the owner's file that says what the site may do and share.
 """
 
 from collections.abc import Iterator

@@ -1,7 +1,7 @@
 """The `Home` of a site that is a stack in its owner's account.
 
-A `Home` (`homes.py`) is how the owner's commands and `Site` (`owner.py`) reach a site, whether it runs on a server or
-in an account. This code runs on the owner's machine, with the owner's credentials.
+A `Home` (`homes.py`) is how the owner's commands and `Site` (`sdk/sites/owner.py`) reach a site, whether it runs on a
+server or in an account. This code runs on the owner's machine, with the owner's credentials.
 
 The site's *policy* says what the owner allows, and has the `rules` and the location of the data for each task. The
 stack has a bucket, a state machine, the *courier*, which talks to the operator, and the *worker*, a function or a

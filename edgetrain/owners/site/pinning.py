@@ -4,9 +4,9 @@ The *policy* is the TOML file in which a site's owner says what the site may do.
 public keys the owner has pinned there, and against which the site masks its updates. *Shares* are the kinds of results
 that may leave the site in addition to updates, such as `metrics`.
 
-`owner.py` calls `set_peer` and `add_shares`. An edit keeps all other lines and comments of the file, and holds a lock
-on its folder so that two edits cannot overwrite each other. `serving.py` calls `follow_policy` for a site that runs on
-its owner's server.
+`sdk/sites/owner.py` calls `set_peer` and `add_shares`. An edit keeps all other lines and comments of the file, and
+holds a lock on its folder so that two edits cannot overwrite each other. `serving.py` calls `follow_policy` for a site
+that runs on its owner's server.
 """
 
 import tomllib

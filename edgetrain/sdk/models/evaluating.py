@@ -1,6 +1,6 @@
 """`edgetrain.evaluate`: measure a published model on labelled files of this machine.
 
-`labelled_files.py` reads the files by the description in the version's `task.json` (the *spec*).
+`predicting/labelled_files.py` reads the files by the description in the version's `task.json` (the *spec*).
 A Keras task is measured with its `model.tflite`, and a task with its own trainer by running the trainer.
 
 `Deployment.evaluate` also compares two versions here, which may have different classes. The examples are then labelled

@@ -1,7 +1,7 @@
 """`Deployment.users`: people who sign in to the web app, and machine users with tokens for the API.
 
 `Deployment` creates `Users`, which `edgetrain users` calls too. The methods only convert their arguments:
-`accounts.py`, `tokens.py` and `changes.py` do the work, and are imported on use. People are users of the deployment's
+`operating/users/` and `cloud/changes.py` do the work, and are imported on use. People are users of the deployment's
 Cognito user pool, and a role is one of its groups. A machine user is an app client of that pool.
 
 `word_for_python` makes the errors for a Python caller name keywords and not the options of commands. The

@@ -2,9 +2,9 @@
 
 import re
 
-from tests.helpers.project import ROOT
+from tests.helpers.project import API_PACKAGES, ROOT
 
-PACKAGES = ("clients/device", "datasets", "inputs/tables", "sdk")
+PACKAGES = ("clients/device", "datasets", "inputs/tables", *API_PACKAGES)
 #: A property is a value, and may be named like one.
 FUNCTION = re.compile(r"(?<!property\n)^ *(?:async )?def (\w+)", re.MULTILINE)
 VAGUE = re.compile(

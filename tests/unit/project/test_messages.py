@@ -16,7 +16,7 @@ from edgetrain.datasets.option_fields import DATA_OPTIONS
 from tests.helpers.advice import FOLLOWED, list_advice
 from tests.helpers.cli.parsing import ROOT_COMMAND, Line, complaints
 from tests.helpers.messages import Message, list_messages, read_messages
-from tests.helpers.project import ROOT, tracked_files
+from tests.helpers.project import API_PACKAGES, ROOT, tracked_files
 
 FLAG = re.compile(r"(?<![\w\"-])(?<!var\()--[a-z][a-z-]*(?![\w{-])")
 SPELLED = re.compile(r"""\b(?:or_)?option\(["'](\w+)["']""")
@@ -145,7 +145,7 @@ ONLY_OF_POLICIES = {"person_column"}
 def list_public() -> list[Any]:
     """Return the functions and classes of the API that do a command's work."""
     modules = vars(edgetrain)["_MODULES"]
-    named = [getattr(edgetrain, name) for name, module in modules.items() if module.startswith("sdk.")]
+    named = [getattr(edgetrain, name) for name, module in modules.items() if module.partition(".")[0] in API_PACKAGES]
     parts = [type(part) for name, part in vars(DEPLOYMENT).items() if not name.startswith("_")]
     return [one for one in (*named, *parts) if one.__name__ not in ("Predictions", "draw", "generate_scene")]
 

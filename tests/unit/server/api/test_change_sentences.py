@@ -1,11 +1,9 @@
 """A change reads as a sentence, with its task, its old and new values, and its effects."""
 
 import re
-from pathlib import Path
 
 import pytest
 
-import edgetrain
 from edgetrain import __version__
 from edgetrain.aws import row_keys
 from edgetrain.cloud.changes import REFUSALS, USAGE_REFUSALS
@@ -23,6 +21,7 @@ from edgetrain.storage.rows import TableRows
 from tests.helpers.api.console import JOINED, Console
 from tests.helpers.changes import list_changes, list_sentences, open_record
 from tests.helpers.fakes.devices import MemoryTable
+from tests.helpers.project import API_PACKAGES, ROOT
 
 RECORDED = [name for name, route in ROUTES.items() if route.is_recorded]
 
@@ -64,7 +63,8 @@ def test_each_recorded_route_has_a_sentence_and_words_for_its_refusals(name):
 
 
 def test_each_action_and_refusal_of_a_command_has_words():
-    sources = (path.read_text() for path in Path(edgetrain.__file__).parent.joinpath("sdk").rglob("*.py"))
+    files = (path for name in API_PACKAGES for path in (ROOT / "edgetrain" / name).rglob("*.py"))
+    sources = (path.read_text() for path in files)
     actions = {action for source in sources for action in re.findall(r'\.record\(\s*"(\w+)"[, ]', source)}
     assert "RollBackModel" in actions
     assert actions <= DEEDS.keys()
