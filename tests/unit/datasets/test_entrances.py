@@ -21,7 +21,7 @@ from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.registry import list_owner_formats
 from edgetrain.models.runtime.detector import Detector
-from edgetrain.predicting import predictions
+from edgetrain.predicting import answering
 from edgetrain.predicting.labelled_files import read_labelled
 from edgetrain.predicting.trained_examples import TrainedExamples
 from edgetrain.tasks.builtin import objects
@@ -90,7 +90,7 @@ def by_predict(kind, folder, monkeypatch):
         "task.json": spec_of(kind.task).model_dump_json().encode(),
         "model.tflite": str([[0]] * kind.task.x.size).encode(),
     }
-    predictions.predict_from_files(objects.pretrained_files() if kind.task is DETECTOR else files, folder)
+    answering.predict_from_files(objects.pretrained_files() if kind.task is DETECTOR else files, folder)
     return pairs((seen, [read_first_number(one) // 10 % 2 for one in seen]))
 
 

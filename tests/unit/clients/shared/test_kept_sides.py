@@ -12,7 +12,7 @@ from PIL import Image
 
 from edgetrain import forget_device_training
 from edgetrain.clients.device.data import DataFolder
-from edgetrain.clients.device.starting import _examples as open_examples
+from edgetrain.clients.device.starting import _read_examples as open_examples
 from edgetrain.clients.device.terms import terms_of_options
 from edgetrain.clients.device.trained_examples import open_sides
 from edgetrain.clients.shared import kept_sides, layout
