@@ -25,7 +25,7 @@ _CORE: Final = (
 #: The code that builds a training program. A change to it invalidates the cached programs.
 PROGRAM: Final = (*_CORE, *_packages("tasks"))
 #: A site in Lambda enrols and calls the API as a device does, with these modules. No function needs the others.
-_DEVICE_MODULES: Final = ("__init__", "api", "disk", "enrolling", "home", "http", "identity", "queue", "transfers")
+_DEVICE_MODULES: Final = ("__init__", "api", "enrolling", "home", "http", "identity", "queue", "transfers")
 #: The code layer of all Lambda functions. To read its data, a site needs `datasets` and the definition of a task,
 #: but not its compiler.
 FUNCTIONS: Final = (
