@@ -91,9 +91,13 @@ def list_choices(annotation: object) -> tuple[str, ...]:
     return tuple(choice for kind in list_types(annotation) if get_origin(kind) is Literal for choice in get_args(kind))
 
 
+#: The options that the manual calls otherwise on the command line than in Python.
+FLAGS: Final = {"files": "--data"}
+
+
 def flag(name: str) -> str:
     """Return an option as it is typed: `--test-share` for `test_share`."""
-    return f"--{name.replace('_', '-')}"
+    return FLAGS.get(name) or f"--{name.replace('_', '-')}"
 
 
 def list_texts(given: Sequence[str] | str | None) -> tuple[str, ...]:

@@ -21,7 +21,7 @@ FOLLOWED: Final = {
         "evaluations.py: --base-version",
         "tasks.py: {}",
     ),
-    "unit/sdk/simulation/test_going_back.py::test_a_network_whose_loss_rises_goes_back": ("verdicts.py: --keep last",),
+    "unit/simulation/test_going_back.py::test_a_network_whose_loss_rises_goes_back": ("verdicts.py: --keep last",),
     f"{IN_CLOUD}test_what_verdicts_advise_for_a_network": (
         "tasks.py: data import --task {}",
         "hold_out.py: federate --task {} --evaluation-clients {}",

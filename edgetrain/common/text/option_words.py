@@ -14,6 +14,8 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Final
 
+from edgetrain.common.options import flag
+
 #: A spelling: it gets an option's Python name and its value, which may be empty, and returns what the user would type.
 #: It returns "" for an option that this user cannot set.
 Words = Callable[[str, str], str]
@@ -40,7 +42,7 @@ UNQUOTED: Final = re.compile(r"-?(0|[1-9]\d*)(\.\d+)?|N|NAME|DIR|FILE|DAYS|ID")
 
 def as_flag(name: str, value: str) -> str:
     """Return an option as it is typed in a command: `--totals skip`."""
-    return f"--{name.replace('_', '-')} {value}".rstrip()
+    return f"{flag(name)} {value}".rstrip()
 
 
 def as_keyword(name: str, value: str) -> str:

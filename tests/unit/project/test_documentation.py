@@ -232,7 +232,7 @@ def test_the_architecture_has_the_order_of_the_import_rules() -> None:
     packages = [name for layer in layers[1:-1] for name in layer if not name.startswith("migrations.")]
     page = (ROOT / "docs" / "architecture.md").read_text()
     assert re.findall(r"^\| `(\w+)/` \|", page, re.MULTILINE) == packages
-    assert len(packages) == 13
+    assert len(packages) == 25
     drawn = re.findall(r'<text class="t"[^>]*>(\w+)<', (ROOT / "docs/images/packages.svg").read_text())
     assert sorted(drawn) == sorted(packages)
 
