@@ -86,7 +86,11 @@ def test_synth_is_offline_and_gives_the_same_bytes_twice(target: str, tmp_path: 
             "operator is 'ada': expected an e-mail address like ada@example.org, to which Cognito mails the password",
         ),
         ({"instance_type": "large", "endpoints": "yes"}, "instance_type is 'large': expected one like ml.c5.large"),
-        ({"retrain": "rate(7 days)"}, "-c retrain: schedules have replaced this setting"),
+        (
+            {"retrain": "rate(7 days)"},
+            "-c retrain: schedules have replaced this setting: leave it out, also in cdk.json, and after deploying run "
+            "`edgetrain schedule detection --central --min-feedback 50 --every 7days --monthly-dollars 5`",
+        ),
     ],
 )
 def test_a_wrong_word_is_refused_before_anything_is_built(
