@@ -70,7 +70,7 @@ ALLOWED = {
         "server/operations/answer_file.py": 1,
         "models/runtime/trainers/own_folder.py": 1,
         "owners/device/adding.py": 4,
-        "predicting/predictions.py": 1,
+        "predicting/answering.py": 1,
         "simulation/local_step.py": 1,
         "simulation/tidying.py": 1,
         "sdk/tasks/updating.py": 1,
