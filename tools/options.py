@@ -13,9 +13,9 @@ from pathlib import Path
 from typing import Any, Final
 
 import edgetrain
+from edgetrain.common.reading_options import CHOICES, DECLARATIONS
+from edgetrain.common.text.option_groups import MEASURING, POLICY_READING, PREDICTING, QUERY_READING
 from edgetrain.datasets.option_fields import DATA_OPTIONS, OptionFields
-from edgetrain.inputs.option_groups import MEASURING, POLICY_READING, PREDICTING, QUERY_READING
-from edgetrain.inputs.reading_options import CHOICES, DECLARATIONS
 from edgetrain.inputs.registry import list_formats
 
 PACKAGE: Final = Path(__file__).parents[1] / "edgetrain"
@@ -33,7 +33,7 @@ from edgetrain.server.validation.run_options import OtherRunOptions
 '''
 CONTRACTS_HEAD: Final = '''"""The reading options as the settings of a site's policy, and as the query of a prediction.
 
-`make generate` writes this file from `edgetrain/inputs/reading_options.py`, which says what each option means.
+`make generate` writes this file from `edgetrain/common/reading_options.py`, which says what each option means.
 """
 
 from typing import Literal

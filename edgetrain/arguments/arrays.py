@@ -13,11 +13,11 @@ import numpy as np
 
 from edgetrain.arguments.given import RIGHT_DATA, Given, refuse
 from edgetrain.arguments.partitions import partition
+from edgetrain.common.text.option_groups import TEST_OPTIONS
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.owners import format_client_id
 from edgetrain.datasets.tables.frames import count_examples, is_frame, split_frame
 from edgetrain.errors import UsageError
-from edgetrain.inputs.option_groups import TEST_OPTIONS
 from edgetrain.tasks.partition import CLIENTS
 
 #: The data options that need no reader of tables.

@@ -27,9 +27,9 @@ import typer
 
 from edgetrain.cli.numbers import parse_version, share
 from edgetrain.common.options import flag, list_types, option_of
+from edgetrain.common.text.option_groups import DESCRIBING, MEASURING, NOTATION, PREDICTING
 from edgetrain.datasets.option_fields import DATA_ANNOTATIONS, DATA_OPTIONS
 from edgetrain.datasets.options import DataOptions
-from edgetrain.inputs.option_groups import DESCRIBING, MEASURING, NOTATION, PREDICTING
 from edgetrain.server.validation.run_options import OPTIONS, RUN, RunOptions
 
 Command = Callable[..., None]

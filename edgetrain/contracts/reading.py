@@ -1,6 +1,6 @@
 """The reading options as the settings of a site's policy, and as the query of a prediction.
 
-`make generate` writes this file from `edgetrain/inputs/reading_options.py`, which says what each option means.
+`make generate` writes this file from `edgetrain/common/reading_options.py`, which says what each option means.
 """
 
 from typing import Literal

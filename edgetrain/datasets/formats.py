@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING, Final
 
 from edgetrain.common.options import flag, list_texts
 from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_groups import TEST_OPTIONS
 from edgetrain.common.text.option_words import option
 from edgetrain.datasets.option_fields import OptionFields
 from edgetrain.errors import UsageError
-from edgetrain.inputs.option_groups import TEST_OPTIONS
 
 if TYPE_CHECKING:
     from edgetrain.inputs.base import FileFormat, InputKind

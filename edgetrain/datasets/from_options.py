@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from edgetrain.common.options import flag, list_texts
 from edgetrain.common.reporter import Reporter
 from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_groups import INPUT_OPTIONS
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.datasets.formats import check_kind_options, find_format
@@ -37,7 +38,6 @@ from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.answers import answers_among
 from edgetrain.inputs.declarations import find_settings, is_forecast
 from edgetrain.inputs.logs.spec import Windows
-from edgetrain.inputs.option_groups import INPUT_OPTIONS
 from edgetrain.inputs.registry import list_formats
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.tasks.base import Task, refuse_option_of_new_task

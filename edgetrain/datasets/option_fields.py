@@ -1,6 +1,6 @@
 """Declare the data options: for each its type, its help, and its form on the command line.
 
-Those that say how a table is read are in `edgetrain/inputs/reading_options.py`, as sites and the API share them.
+Those that say how a table is read are in `edgetrain/common/reading_options.py`, as sites and the API share them.
 Users pass `DataOptions` (`options.py`), which adds the methods that open the data.
 
 The *data options* say which data a command or a Python call reads, and how they are split. The first argument of an
@@ -14,12 +14,12 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Annotated, Any, Final, Literal, Protocol
 
+from edgetrain.common.option_panels import DATASET, FOLDERS, IMAGES, PUBLIC, RECORDINGS, SPLIT, TABLES
 from edgetrain.common.options import Option, list_texts
+from edgetrain.common.reading_options import ReadingOptions
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.errors import UsageError
-from edgetrain.inputs.option_panels import DATASET, FOLDERS, IMAGES, PUBLIC, RECORDINGS, SPLIT, TABLES
-from edgetrain.inputs.reading_options import ReadingOptions
 
 
 class Frame(Protocol):

@@ -24,9 +24,9 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Self, cast
 
 from edgetrain import limits
+from edgetrain.common.text.option_groups import TEST_OPTIONS
 from edgetrain.contracts.base import Contract
 from edgetrain.contracts.omissions import OmissionUnit
-from edgetrain.inputs.option_groups import TEST_OPTIONS
 
 if TYPE_CHECKING:
     from edgetrain.common.array_types import Array

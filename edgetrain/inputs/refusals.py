@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
+from edgetrain.common.text.option_groups import QUERY_READING
 from edgetrain.common.text.option_words import as_flag
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import DataFileInvalid, InputInvalid, PictureInvalid
@@ -17,7 +18,6 @@ from edgetrain.inputs.declarations import (
     find_served_settings,
 )
 from edgetrain.inputs.images.spec import is_like_image
-from edgetrain.inputs.option_groups import QUERY_READING
 from edgetrain.inputs.tables.line_limits import TooWide
 from edgetrain.notes import Note, describe_fault, read_message
 

@@ -19,6 +19,7 @@ from edgetrain.arguments.data_options import check_frame_options, merge_options
 from edgetrain.common.text.addresses import with_addresses
 from edgetrain.common.text.folders import files_below
 from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_groups import PREDICTING, READING
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.remarks import Remarks
@@ -43,7 +44,6 @@ from edgetrain.inputs.encoders import (
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.images.examples import is_image_file
 from edgetrain.inputs.logs.spec import Windows
-from edgetrain.inputs.option_groups import PREDICTING, READING
 from edgetrain.inputs.refusals import (
     as_input_invalid,
     describe_expected_instance,

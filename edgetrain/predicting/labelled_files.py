@@ -17,6 +17,7 @@ from edgetrain.arguments.arrays import name_parts
 from edgetrain.arguments.data_options import check_frame_options, merge_options
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_groups import MEASURING
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import SOURCES, TaskSpec
@@ -33,7 +34,6 @@ from edgetrain.datasets.own_reading import read_own
 from edgetrain.datasets.sources import ClientPart
 from edgetrain.datasets.tables.frames import is_frame
 from edgetrain.errors import DataFileInvalid, UsageError
-from edgetrain.inputs.option_groups import MEASURING
 from edgetrain.inputs.registry import list_formats
 from edgetrain.inputs.tables.group_rows import GroupedRows, group_cells
 from edgetrain.inputs.tables.grouping import parse_grouping

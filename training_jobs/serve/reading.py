@@ -19,9 +19,9 @@ from urllib.parse import unquote
 from werkzeug.wrappers import Request
 
 from edgetrain import limits
+from edgetrain.common.reading_options import CHOICES, ReadingOptions
+from edgetrain.common.text.option_groups import QUERY_READING
 from edgetrain.ids import is_id
-from edgetrain.inputs.option_groups import QUERY_READING
-from edgetrain.inputs.reading_options import CHOICES, ReadingOptions
 from edgetrain.inputs.refusals import LOG_OPTIONS
 from edgetrain.inputs.tables.reading import Reading
 

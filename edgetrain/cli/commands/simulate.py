@@ -24,10 +24,10 @@ from edgetrain.cli.option_tables import InputFile, TaskName, read_input, with_da
 from edgetrain.cli.options import Cores
 from edgetrain.cli.repeating import format_changed
 from edgetrain.common.gc_tuning import keep_for_good
+from edgetrain.common.option_panels import DATA_TOPICS, FOLDERS
 from edgetrain.common.whole_files import check_writable, save_file
 from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
-from edgetrain.inputs.option_panels import DATA_TOPICS, FOLDERS
 from edgetrain.server.validation.run_options import RUN, RUN_TOPICS
 from edgetrain.tasks.pretrained.table import describe_choices
 

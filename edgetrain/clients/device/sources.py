@@ -25,11 +25,11 @@ from edgetrain.clients.device.lines import Lines
 from edgetrain.clients.device.recordings import BinaryRecording, check_options, follows_bytes
 from edgetrain.common.options import flag
 from edgetrain.common.text.decoding import check_encoding
+from edgetrain.common.text.option_groups import NOTATION
 from edgetrain.common.text.paths import from_home
 from edgetrain.errors import InputInvalid, UsageError
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.images.examples import TrustedImage
-from edgetrain.inputs.option_groups import NOTATION
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.text_encoding import is_binary
 from edgetrain.models.inference.predictor import Predictor

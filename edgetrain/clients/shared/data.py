@@ -18,6 +18,8 @@ from typing import Final
 from edgetrain.clients.shared.kept_sides import Divided, KeptSides
 from edgetrain.clients.shared.results import list_versions
 from edgetrain.common.options import list_texts
+from edgetrain.common.reading_options import ReadingOptions
+from edgetrain.common.text.option_groups import INPUT_OPTIONS, POLICY_READING
 from edgetrain.common.text.option_words import Words, as_flag
 from edgetrain.contracts import SiteData, TaskSpec
 from edgetrain.contracts.sites.divisions import Division
@@ -31,8 +33,6 @@ from edgetrain.datasets.tables.files import TableOptions, Tables
 from edgetrain.datasets.tables.row_ids import choose_people_by_name
 from edgetrain.errors import DataFileInvalid, DataInvalid
 from edgetrain.inputs.base import FileFormat
-from edgetrain.inputs.option_groups import INPUT_OPTIONS, POLICY_READING
-from edgetrain.inputs.reading_options import ReadingOptions
 from edgetrain.inputs.registry import list_owner_formats, list_readers
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.sheets import is_parquet

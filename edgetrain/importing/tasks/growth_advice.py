@@ -24,6 +24,7 @@ from typing import Any, Final
 from edgetrain.common.array_types import Array
 from edgetrain.common.options import list_texts
 from edgetrain.common.text.brevity import condense
+from edgetrain.common.text.option_groups import MEASURING
 from edgetrain.common.text.option_words import option
 from edgetrain.datasets.command_words import format_options
 from edgetrain.datasets.from_options import has_public_values, open_named_data
@@ -33,7 +34,6 @@ from edgetrain.datasets.options import DataOptions, detect_format
 from edgetrain.datasets.proposals import WIDE_COLUMNS
 from edgetrain.datasets.task_editing import TaskFile
 from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
-from edgetrain.inputs.option_groups import MEASURING
 from edgetrain.inputs.registry import list_formats
 from edgetrain.notes import find_note, has_code
 from edgetrain.tasks.base import Task, columns_of

@@ -7,9 +7,9 @@ lists its file formats and abilities. An *instance* is one example in a request 
 from typing import ClassVar, Final
 
 from edgetrain import limits
+from edgetrain.common.text.option_groups import TEST_OPTIONS
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.inputs.base import FileFormat, InputKind, InputSettings
-from edgetrain.inputs.option_groups import TEST_OPTIONS
 
 
 class Arrays(InputSettings):

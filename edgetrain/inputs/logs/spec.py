@@ -25,11 +25,11 @@ from edgetrain import limits
 from edgetrain.common.text.durations import DAY, SECONDS, WEEK, TimeUnit, describe_duration
 from edgetrain.common.text.figures import counted
 from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_groups import READING
 from edgetrain.contracts.assessment import LAST_CHANGE, LAST_VALUE
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.inputs.base import InputKind, InputSettings
 from edgetrain.inputs.logs.steps import UNIT_SECONDS, WEEKDAYS, Calendar, StepUnit, Weekday
-from edgetrain.inputs.option_groups import READING
 from edgetrain.inputs.tables.endings import ENDINGS
 from edgetrain.inputs.tables.spec import CSV
 

@@ -29,6 +29,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.options import list_texts
+from edgetrain.common.reading_options import ReadingOptions, check_choices
 from edgetrain.common.spool import Spool
 from edgetrain.common.text.decoding import describe_guess, is_unicode
 from edgetrain.common.text.names import plain
@@ -36,7 +37,6 @@ from edgetrain.common.text.numbers import Mark
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.answers import EVERY
-from edgetrain.inputs.reading_options import ReadingOptions, check_choices
 from edgetrain.inputs.tables.blocks import SPACE, Block, encode_cells, view_bytes
 from edgetrain.inputs.tables.cells import NO_NUMBER, is_gap, is_number, read_cell_text
 from edgetrain.inputs.tables.headers import Header, choose_sheet, is_of_numbers, read_header, read_typed_header, recurs

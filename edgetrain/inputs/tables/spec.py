@@ -8,9 +8,9 @@ from typing import ClassVar, Final
 
 from edgetrain import limits
 from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_groups import POLICY_READING, READING, TEST_OPTIONS
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.inputs.base import FileFormat, InputKind, InputSettings
-from edgetrain.inputs.option_groups import POLICY_READING, READING, TEST_OPTIONS
 from edgetrain.inputs.tables.endings import ENDINGS
 
 

@@ -23,6 +23,7 @@ from edgetrain.common.bounded_reads import read_file_or_pipe
 from edgetrain.common.text.content_types import find_charset
 from edgetrain.common.text.decoding import decode_unicode
 from edgetrain.common.text.json_reading import MAX_NESTING, JsonInvalid, NestedTooDeeply, parse_json
+from edgetrain.common.text.option_groups import QUERY_READING
 from edgetrain.common.text.printable import shortened
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import InputInvalid
@@ -32,7 +33,6 @@ from edgetrain.inputs.encoders import ARRAY_ENDINGS, CSV, EncodedInputs, InputEn
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.images.examples import is_image_file
 from edgetrain.inputs.images.spec import IMAGES
-from edgetrain.inputs.option_groups import QUERY_READING
 from edgetrain.inputs.refusals import (
     TOO_LARGE,
     WRONG_INPUT_TYPE,

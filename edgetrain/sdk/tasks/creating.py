@@ -14,6 +14,7 @@ from edgetrain.arguments.calls import word_for_python
 from edgetrain.arguments.data_options import check_frame_options
 from edgetrain.common.options import suggest_keyword
 from edgetrain.common.reporter import Reporter, choose_reporter
+from edgetrain.common.text.option_groups import DESCRIBING, NEEDING_SAMPLE
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import TaskOrigin
@@ -28,7 +29,6 @@ from edgetrain.errors import UsageError
 from edgetrain.inputs.arrays.spec import ARRAYS
 from edgetrain.inputs.base import InputKind
 from edgetrain.inputs.images.spec import IMAGES
-from edgetrain.inputs.option_groups import DESCRIBING, NEEDING_SAMPLE
 from edgetrain.inputs.registry import KINDS, choose_kind, list_formats
 from edgetrain.inputs.tables.table_files import select_files
 from edgetrain.tasks.files.new_task import choose_file, note_hidden_module, write_task

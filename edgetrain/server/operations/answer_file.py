@@ -18,6 +18,8 @@ from typing import Any, Final, override
 
 from edgetrain import keys, limits
 from edgetrain.common.array_types import Array
+from edgetrain.common.reading_options import ReadingOptions
+from edgetrain.common.text.option_groups import QUERY_READING
 from edgetrain.common.text.option_words import as_flag, worded
 from edgetrain.common.text.printable import cut_long_lists
 from edgetrain.contracts import ServedPointer
@@ -26,8 +28,6 @@ from edgetrain.contracts.prediction_files import FileRefusal, SentFile
 from edgetrain.errors import InputInvalid, ModelNotFound, ServiceBusy, UsageError
 from edgetrain.inputs.bounds import MAX_NON_ROW_LINES, count_lines
 from edgetrain.inputs.encoders import EncodedInputs
-from edgetrain.inputs.option_groups import QUERY_READING
-from edgetrain.inputs.reading_options import ReadingOptions
 from edgetrain.inputs.refusals import TOO_LARGE, as_input_invalid
 from edgetrain.inputs.tables.file_bytes import UnpacksTooLarge, open_bytes, unpack
 from edgetrain.inputs.tables.reading import Reading

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
+from edgetrain.common.text.option_words import as_flag, get_words
 from edgetrain.contracts import RunInput
 from edgetrain.server.validation.features import SIMULATION, Draft, Feature
 from edgetrain.server.validation.run_options import FLAGS
@@ -54,5 +55,6 @@ def notes_on_unused(run: Draft) -> Iterator[str]:
         field = unused.field
         default = defaults.get(field, RunInput.model_fields[field].default)
         if unused.within.is_in(run) and getattr(run.input, field) != default:
-            name = f"{field} ({FLAGS[field]})" if field in FLAGS else field
+            # A Python program has passed the field itself, and needs no option.
+            name = f"{field} ({FLAGS[field]})" if field in FLAGS and get_words() is as_flag else field
             yield f"{name} has no effect in {unused.within.name}, because {unused.why}."

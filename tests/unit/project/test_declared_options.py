@@ -15,12 +15,12 @@ from edgetrain.arguments import keywords
 from edgetrain.cli.app import app
 from edgetrain.clients.shared.data import open_owner_folder
 from edgetrain.common.options import flag, list_types
+from edgetrain.common.reading_options import CHOICES, DECLARATIONS, ReadingOptions
+from edgetrain.common.text.option_groups import NOTATION, QUERY_READING
 from edgetrain.contracts import SiteData
 from edgetrain.datasets.from_options import open_named_data
 from edgetrain.errors import UsageError
 from edgetrain.inputs.logs.spec import LOGS
-from edgetrain.inputs.option_groups import NOTATION, QUERY_READING
-from edgetrain.inputs.reading_options import CHOICES, DECLARATIONS, ReadingOptions
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.spec import TABLES
 from edgetrain.server.api.predictions.make_predictions import make_predictions

@@ -14,10 +14,10 @@ from edgetrain.arguments import keywords
 from edgetrain.arguments.given import gather_arguments
 from edgetrain.arguments.opening import task_and_data
 from edgetrain.common.reporter import SILENT
+from edgetrain.common.text.option_groups import MEASURING, PREDICTING
 from edgetrain.datasets.formats import list_combinable
 from edgetrain.datasets.option_fields import DATA_OPTIONS
 from edgetrain.errors import UsageError
-from edgetrain.inputs.option_groups import MEASURING, PREDICTING
 from edgetrain.inputs.registry import list_formats
 
 RNG = np.random.default_rng(3)

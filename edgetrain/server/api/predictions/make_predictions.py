@@ -13,9 +13,9 @@ from typing import Final
 from urllib.parse import parse_qs, quote
 
 from edgetrain import limits
+from edgetrain.common.text.option_groups import QUERY_READING
 from edgetrain.errors import RequestRefused
 from edgetrain.inputs.images.structure import JPEG, PNG, media_type
-from edgetrain.inputs.option_groups import QUERY_READING
 from edgetrain.inputs.registry import describe_media_types, list_media_types
 from edgetrain.server.api.http import MODEL_VERSION, NO_STORE, Request, Response, charset_of, read_query, shown
 from edgetrain.server.api.ports import Endpoints

@@ -10,7 +10,7 @@ them before it imports any of those. The order of a group is that of `--help` an
 from collections.abc import Iterable
 from typing import Final
 
-from edgetrain.inputs.reading_options import DECLARATIONS
+from edgetrain.common.reading_options import DECLARATIONS
 
 
 def _put_first(first: tuple[str, ...], names: Iterable[str]) -> tuple[str, ...]:

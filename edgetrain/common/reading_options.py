@@ -14,9 +14,9 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Annotated, Final, Literal, get_args
 
+from edgetrain.common.option_panels import FOLDERS, TABLE_FORMS
 from edgetrain.common.options import Option, list_choices
 from edgetrain.errors import UsageError
-from edgetrain.inputs.option_panels import FOLDERS, TABLE_FORMS
 
 
 @dataclass(frozen=True)
