@@ -9,7 +9,7 @@ from tests.helpers.project import ROOT, tracked_files
 PROMISED = {"PictureInvalid", "PictureData", "SeenPicture", "PICTURE_OBJECTS"}
 FIELDS = {"picture", "pictures", "picture_id", "picture_key", "calibration_pictures", "test_pictures"}
 WITH_FIELDS = re.compile(
-    r"edgetrain/(contracts/.*|.*/documents|server/api/.*messages|datasets/sources|.*/packaging/layers)\.py"
+    r"edgetrain/(contracts/.*|documents/.*|server/api/.*messages|datasets/sources|.*/packaging/layers)\.py"
 )
 #: Promised parameters and aliases.
 IN_ONE_FILE = {

@@ -53,8 +53,8 @@ NOT_USED = {
         "onnxruntime",
         *OF_LOGS,
     },
-    # A site refuses Parquet files by name, unless its owner adds this package.
-    "site": {"pyarrow", *OF_LOGS},
+    # A site refuses Parquet files by name, unless its owner adds this package. It draws no progress bar.
+    "site": {"pyarrow", "rich", "IPython", *OF_LOGS},
 }
 
 
