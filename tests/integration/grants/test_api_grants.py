@@ -29,6 +29,7 @@ from edgetrain.contracts import (
     WAKE_PREFIX,
     Availability,
     CheckIn,
+    DeclaredTask,
     DeviceReport,
     SiteAnswer,
     SiteDeclaration,
@@ -324,7 +325,7 @@ class Callers:
         with refusal_of("Public"):
             site = DeviceApi(enrol_key(http, invitation.api, invitation.code, key), key, http)
         with refusal_of("Sites"):
-            site.site_declare(SiteDeclaration(tasks={}))
+            site.site_declare(SiteDeclaration(tasks={DIGITS: DeclaredTask()}))
             code = operator.sites.invite(silent_name := f"{name}-silent", task=DIGITS, server=True).code
             silent = DeviceApi(enrol_key(http, invitation.api, code, other_key := new_key()), other_key, http)
         operator.sites.suspend(name)
@@ -353,6 +354,9 @@ class Callers:
                 site.site_answer(answer, update)
         finally:
             self.api.cloud.federation.executions.stop(run.execution_arn, "the test is over")
+        # The stopped run has published no model. A missing grant gives another error.
+        with refusal_of("Sites"), pytest.raises(ApiRefused, match="has published no model"):
+            site.fetch_shared_model(name)
         # Both end the wait once more, because the silent site has not answered its work.
         self._ask("Fleet", "POST", f"/sites/{silent_name}/suspend", headers=self.operator)
         with refusal_of("Sites"):
