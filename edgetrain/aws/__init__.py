@@ -1,1 +1,1 @@
-"""What the stacks, the functions and the commands have to agree on about AWS: grants, keys of rows, names and sizes."""
+"""Define the IAM grants, row keys, names and sizes that stacks, functions and commands share."""

@@ -91,7 +91,7 @@ def list_choices(annotation: object) -> tuple[str, ...]:
     return tuple(choice for kind in list_types(annotation) if get_origin(kind) is Literal for choice in get_args(kind))
 
 
-#: The options that the manual calls otherwise on the command line than in Python.
+#: The flags that differ from their keywords in Python.
 FLAGS: Final = {"files": "--data"}
 
 

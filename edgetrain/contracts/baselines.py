@@ -58,7 +58,7 @@ class PersonalBaseline(Baseline):
     against_alone: Outcome | None = Field(default=None, description="Compared with the row `alone`.")
 
 
-# This stands in for a row that was not measured.
+# The placeholder for a row that was not measured.
 INTERRUPTED: Final = Baseline(reason="interrupted")
 
 

@@ -1,1 +1,1 @@
-"""What an operator does with a deployment beside runs: its setup, versions, fleet, sites, users and data."""
+"""Set up a deployment, and manage its versions, fleet, sites, users, schedules and data."""

@@ -36,7 +36,7 @@ KEYWORDS: Final = {
 }
 #: How the names of options end whose values are texts, even if they have only digits.
 TEXT_ENDINGS: Final = ("_column", "account", "by", "sites", "task")
-#: A number, or a word in capitals that stands for the reader's own value. Python has these without quotes.
+#: Numbers, and placeholders such as `FILE`. They get no quotes in Python.
 UNQUOTED: Final = re.compile(r"-?(0|[1-9]\d*)(\.\d+)?|N|NAME|DIR|FILE|DAYS|ID")
 
 
